@@ -1,8 +1,10 @@
 package appliance
 
 import (
+	"context"
 	"path/filepath"
 
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/catalogbackup"
 	"github.com/pmsapp/pmsapp/appliance/catalogbackup/catalogfile"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -18,7 +20,7 @@ func (n *node) newCatalogBackups() *catalogbackup.Manager {
 		Copies:  func() catalog.BackupCopies { return catalogbackup.InEffect(n.cfg.Backup, n.cluster.State()) },
 		Owner:   n.cluster.ID().String()[:8] + "-" + n.cfg.Name,
 		Leads:   n.cluster.IsLeader,
-		Catalog: n.admin,
+		Catalog: dailyCatalog{n},
 		NodeDirs: func() []string {
 			own := []string{n.cfg.State}
 			for _, p := range n.cluster.State().Nodes[n.cluster.Self()].Pools {
@@ -39,4 +41,17 @@ func (n *node) newCatalogBackups() *catalogbackup.Manager {
 
 func (n *node) catalogCopies() catalogbackup.Calls {
 	return catalogbackup.Calls{Manager: n.catalogBackups, File: n.cfg.Backup, Requests: n.requests}
+}
+
+func (n *node) catalogKeys() catalogbackup.Keys {
+	return catalogbackup.Keys{Requests: n.requests, Leads: base.Leading(n.cluster)}
+}
+
+// dailyCatalog is the source of a node's own backups, which leave the node only if they are copied.
+type dailyCatalog struct{ n *node }
+
+func (d dailyCatalog) BackupCatalog(ctx context.Context) ([]byte, error) {
+	copies := catalogbackup.InEffect(d.n.cfg.Backup, d.n.cluster.State())
+
+	return d.n.admin.EncodeCatalog(ctx, copies.Directory != "" || copies.URL != "")
 }

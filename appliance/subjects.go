@@ -183,6 +183,7 @@ func (n *node) registerSubjects() {
 		n.auditLog,
 		certificate,
 		n.catalogCopies(),
+		n.catalogKeys(),
 		n.luns,
 		n.lunVerifier,
 		n.shareAdmin,

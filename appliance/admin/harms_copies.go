@@ -122,7 +122,7 @@ func (b *Backend) harmsOfReplicaRemoval(ctx context.Context, in api.Input[api.Lo
 
 // harmsOfNodeRemoval objects if the cluster would survive fewer failures, if disks would be unlocked in another way,
 // or if something that is bound to the node protects data.
-func (b *Backend) harmsOfNodeRemoval(ctx context.Context, in api.Input[api.LossQuery, api.None]) []api.Harm {
+func (b *Backend) harmsOfNodeRemoval(ctx context.Context, in api.Input[api.RemoveNodeQuery, api.None]) []api.Harm {
 	n, err := b.Finder.NodeNamed(in.Name)
 	if err != nil || b.Nodes.MayRemoveNode(ctx, in.Name, in.Query.IDs()...) != nil {
 		return nil

@@ -58,7 +58,7 @@ type LastCopy struct {
 	Text      string   `json:"text"`
 }
 
-// LossQuery is the query of the calls that remove a node or a replica.
+// LossQuery is the query of the calls that remove a replica, or try the removal of a node.
 type LossQuery struct {
 	AcceptLoss string `query:"accept_loss"` // the ids of the last copies that may be lost, with commas between them
 }
@@ -83,7 +83,7 @@ func (c *Client) EvacuationPlan(ctx context.Context, node string, q PlanQuery) (
 
 // RemoveNodeAccepting is like RemoveNode, and consents to the loss of the last copies with these ids.
 func (c *Client) RemoveNodeAccepting(ctx context.Context, name string, loss []string) error {
-	return errorOf(ask(ctx, c, with(RemoveNodeEndpoint, lossQuery(loss)), name))
+	return c.RemoveNodeWith(ctx, name, RemoveNodeQuery{AcceptLoss: lossQuery(loss).AcceptLoss})
 }
 
 // MayRemoveNodeAccepting returns the error with which RemoveNodeAccepting would be refused now.

@@ -119,7 +119,10 @@ func RefuseHarms(ctx context.Context, harms ...Harm) error {
 }
 
 // Guard works out the harms of a call before its handler runs. It is internal to the daemon.
-type Guard struct{ binding Binding }
+type Guard struct {
+	binding  Binding
+	isChoice bool // see NewChoiceGuard
+}
 
 // NewGuard returns the Guard of an endpoint. The function harms changes nothing. If the handler is going to refuse the
 // call anyway, it returns no harm. NewGuard is internal to the daemon.
@@ -129,17 +132,25 @@ func NewGuard[H, Q, B, A any](e endpoint[H, Q, B, A], harms func(context.Context
 	r := row(e)
 	r.adapt = nil
 
-	return Guard{newBinding(r, check, (*Q)(nil), (*B)(nil), (*A)(nil))}
+	return Guard{binding: newBinding(r, check, (*Q)(nil), (*B)(nil), (*A)(nil))}
 }
 
 // guarded returns the handler of a call, behind its guards. They are skipped for a call that accepts everything, so
 // nothing that they wait for can delay it.
 func (s *Server) guarded(c call, guards []Guard) handler {
-	var checks []handler
+	var checks, choices []handler
 	for _, g := range guards {
-		if g.binding.row.pattern == c.pattern {
+		switch {
+		case g.binding.row.pattern != c.pattern:
+		case g.isChoice:
+			choices = append(choices, g.binding.call(s).do)
+		default:
 			checks = append(checks, g.binding.call(s).do)
 		}
+	}
+
+	if len(choices) > 0 {
+		return behindChoices(c.do, choices, checks)
 	}
 
 	if len(checks) == 0 {

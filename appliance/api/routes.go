@@ -12,7 +12,7 @@ var GetEventsEndpoint = adapt(row{
 	does: "lists the newest events after an index",
 }, eventsOf)
 
-var RemoveNodeEndpoint = declareAction[LossQuery, None](row{
+var RemoveNodeEndpoint = declareAction[RemoveNodeQuery, None](row{
 	pattern: "DELETE /v1/nodes/{name}", at: leader, may: admin, names: "-",
 	does: "takes a node out of the cluster",
 	audit: []string{

@@ -156,7 +156,7 @@ func parseCopies(set api.SetCatalogCopies) (catalog.BackupCopies, error) {
 		return copies, api.Errorf(api.ErrInvalid.In("url"), ownFieldsHint, "url: %v", input.ErrPasswordInURL)
 	case typed != "" && (err != nil || InsecureServer(server) != ""):
 		return copies, api.Errorf(api.ErrInvalid.In("url"), "write it as in https://backup.lan/pmsapp/",
-			"url: it needs https://, because the backups have the cluster's secrets, and it cannot have ? or #")
+			"url: it needs https://, because the backups have the cluster's settings, and it cannot have ? or #")
 	case typed == "" && loginErr != nil:
 		return copies, api.Errorf(api.ErrInvalid.In("url"), "", "url: a user and a password need a server")
 	case loginErr != nil:

@@ -25,6 +25,11 @@ func (adminTokenCmd) examples() []example {
 	}
 }
 
+// adminTokenOption is the option of the commands that remove a node.
+type adminTokenOption struct {
+	KeepAdminToken bool `help:"Leave the admin token valid, although the disk of the removed node has it."`
+}
+
 // adminToken is the result of the command `pmsapp admin token`.
 type adminToken struct {
 	File  string `json:"file"`

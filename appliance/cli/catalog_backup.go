@@ -41,6 +41,15 @@ func (cmd catalogBackupCmd) Run(e *env) error {
 			fmt.Fprintf(w, "It is sealed: only the recovery sheet with the key ID %s opens it.\n", out.KeyID)
 			return
 		}
+		if out.SecretsKeyID != "" {
+			fmt.Fprintf(w, "It has no data of volumes. Its secrets are sealed: the recovery sheet with the key ID %s "+
+				"opens them (pmsapp catalog sheet), and so does the state directory of a node.\n", out.SecretsKeyID)
+			return
+		}
+		if out.LacksSecrets {
+			fmt.Fprintln(w, "It has no data of volumes, and no secrets, because the cluster had no key for them yet.")
+			return
+		}
 		fmt.Fprintf(w, "It has no data of volumes, but secrets: those of hosts for CHAP, the passwords and keys of "+
 			"the receivers of notifications, and the key of an uploaded certificate. Keep it as safe as the admin "+
 			"token, and not on these machines alone. It lacks the passphrases and keys of repositories, so keep "+

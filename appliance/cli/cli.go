@@ -114,6 +114,8 @@ type grammar struct {
 	} `cmd:"" help:"Access for admins."`
 	Catalog struct {
 		Backup  catalogBackupCmd  `cmd:"" help:"Save the catalog to a file, for pmsapp init --restore."`
+		Sheet   catalogSheetCmd   `cmd:"" help:"Print the recovery sheet whose key opens the secrets in the catalog's backups."`
+		Confirm catalogConfirmCmd `cmd:"" help:"Prove that you have that sheet."`
 		Compare catalogCompareCmd `cmd:"" help:"Check that all nodes have the same catalog, and show what differs."`
 		Copies  catalogCopiesCmds `cmd:"" help:"Copies of the catalog's daily backups, outside the cluster."`
 	} `cmd:"" help:"The catalog: the cluster's configuration, with its nodes, volumes, hosts and shares."`

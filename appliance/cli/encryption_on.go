@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/catalogbackup/catalogfile"
 	"github.com/pmsapp/pmsapp/appliance/storage/diskencryption"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 )
@@ -145,6 +146,9 @@ func (e *env) confirmedKey(file string, offer func() (api.ClusterSheet, error)) 
 		text, err := e.keyText(file)
 		if err != nil {
 			return "", err
+		}
+		if catalogfile.IsSheet(text) {
+			return "", fmt.Errorf("%w: leave --sheet out to get a sheet for them", errCatalogSheet)
 		}
 		return recoverykey.FromSheet(text)
 	}

@@ -1,32 +1,27 @@
 package cli
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/catalogbackup/catalogfile"
 	"github.com/pmsapp/pmsapp/appliance/config"
-	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/setup"
 	"github.com/pmsapp/pmsapp/appliance/setup/bootstrap"
-	"github.com/pmsapp/pmsapp/appliance/storage/diskencryption"
-	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/recoverykey"
 )
 
 type initCmd struct {
 	Restore string   `help:"A backup of a catalog (pmsapp catalog backup): form a new cluster from it. Its volumes wait for pmsapp volume force." placeholder:"FILE" type:"path"`
 	Link    []string `help:"An address of this machine on a direct cable to another node; repeat it for each cable. It is written to address.links in the configuration file." placeholder:"ADDRESS"`
 	Encrypt bool     `help:"Encrypt the disks of this cluster, as pmsapp encryption on does."`
-	Sheet   string   `help:"Encrypt with the key of the recovery sheet in this file. With --restore, name the newest sheet if the key was changed after the backup." type:"existingfile" placeholder:"FILE"`
+	Sheet   string   `help:"A file with a recovery sheet: that of the catalog, for --restore, or the newest one for the disks, which encrypts them." type:"existingfile" placeholder:"FILE"`
+
+	FormerClusterOff bool `help:"With --restore, and without the key of its secrets: confirm that the other nodes are off, and stay off until they have joined again."`
 
 	NoSnapshots bool `help:"Do not make the schedule hourly, which keeps 24 hourly and 7 daily snapshots of every volume."`
 }
@@ -50,6 +45,10 @@ func (initCmd) Help() string {
 }
 
 func (cmd initCmd) Run(e *env) error {
+	if cmd.FormerClusterOff && cmd.Restore == "" {
+		return usageError{error: errors.New("--former-cluster-off needs --restore")}
+	}
+
 	return setup.WithLinks(e.Config, cmd.Link, func(c config.Config) error { return cmd.begin(e, c) })
 }
 
@@ -57,18 +56,12 @@ func (cmd initCmd) begin(e *env, c config.Config) error {
 	if err := e.acceptPools(c.Pools); err != nil {
 		return err
 	}
-	keys, err := cmd.keys(e, c)
+	backup, keys, err := cmd.readBackupAndKeys(e, c)
 	if err != nil {
 		return err
 	}
-	if cmd.Restore != "" && !e.Yes {
-		old, err := catalogfile.Read(cmd.Restore, keys...)
-		if err != nil {
-			return err
-		}
-		if err := checkNoClusterRuns(e.ctx, old); err != nil {
-			return err
-		}
+	if err := cmd.checkFormerCluster(e, c, backup); err != nil {
+		return err
 	}
 	var schedule []catalog.Body
 	if cmd.Restore == "" && !cmd.NoSnapshots {
@@ -76,8 +69,8 @@ func (cmd initCmd) begin(e *env, c config.Config) error {
 	}
 	var made bootstrap.Made
 	if len(keys) == 0 {
-		made, err = bootstrap.Init(e.ctx, c, cmd.Restore, schedule...)
-	} else if made, err = bootstrap.InitEncrypted(e.ctx, c, cmd.Restore, keys, schedule...); err == nil {
+		made, err = bootstrap.Init(e.ctx, c, backup, schedule...)
+	} else if made, err = bootstrap.InitEncrypted(e.ctx, c, backup, keys, schedule...); err == nil {
 		err = made.Install(e.ctx, c.State)
 	}
 	if err != nil {
@@ -115,31 +108,6 @@ func (e *env) acceptPools(pools []string) error {
 	}
 
 	return nil
-}
-
-// keys returns the recovery key of the new cluster and, if the backup to restore is encrypted with a different key,
-// that key as well. The result is empty if nothing is encrypted.
-func (cmd initCmd) keys(e *env, c config.Config) (keys []recoverykey.Key, _ error) {
-	if cmd.Encrypt || cmd.Sheet != "" {
-		key, err := e.confirmedKey(cmd.Sheet, func() (api.ClusterSheet, error) {
-			fmt.Fprint(e.Err, aboutEncryption+"\n")
-			return bootstrap.NewSheet(c.Name),
-				cmp.Or(cluster.CheckVacant(c.State), diskencryption.MayEncrypt(e.ctx, c.State, c.Pools))
-		})
-		if err != nil {
-			return nil, err
-		}
-		keys = append(keys, key)
-	}
-	if info, err := os.Stat(cmd.Restore); err != nil || !info.Mode().IsRegular() { // do not consume a pipe here
-		return keys, nil
-	}
-	_, err := catalogfile.Read(cmd.Restore, keys...)
-	if needs, isSealed := errors.AsType[catalogfile.NeedsKey](err); isSealed {
-		key, err := e.askKey(needs.ID)
-		return append(keys, key), err
-	}
-	return keys, nil
 }
 
 // printStartCommand prints the command that starts the node.
@@ -181,10 +149,11 @@ func printAfterRestore(w io.Writer, made bootstrap.Made, config string) {
 	if made.Dropped.Backup != nil {
 		fmt.Fprintln(w, "The catalog's backups are now copied as pmsapp.toml says: see pmsapp catalog copies show.")
 	}
-	for _, r := range made.Repositories {
-		if r.Secrets.AreMissing() {
-			fmt.Fprintf(w, "Repository %s: %s\n", r.Name, warning.MissingSecrets(r).Describe())
-		}
+	if made.WithoutSecrets {
+		fmt.Fprintln(w, "The backup's secrets are not restored, because their key is missing. What needs one is closed.")
+	}
+	for _, line := range made.SetAgain {
+		fmt.Fprintln(w, escapeControls(line))
 	}
 	fmt.Fprintf(w, "No volume is served until pmsapp volume force names the replica that it goes on with.\n")
 }

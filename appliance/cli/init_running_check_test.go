@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/setup/bootstrap"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -35,20 +37,21 @@ func TestCheckNoClusterRuns(t *testing.T) {
 	s.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}
 	s.StartTLS()
 	defer s.Close()
-	backup := func(id ids.Node) *catalog.State {
+	check := func(id ids.Node) error {
 		st := catalog.Empty()
 		st.Nodes = map[ids.Node]catalog.Node{id: {ID: id, Name: "node1", Address: s.Listener.Addr().String()}}
-		return st
+		return initCmd{}.checkFormerCluster(&env{globals: &globals{}, ctx: t.Context()}, config.Config{},
+			&bootstrap.Backup{State: st})
 	}
-	err = checkNoClusterRuns(t.Context(), backup(node))
+	err = check(node)
 	if err == nil || !strings.Contains(err.Error(), "node1 (127.0.0.1:") {
 		t.Errorf("while a node runs: %v", err)
 	}
-	if err := checkNoClusterRuns(t.Context(), backup(ids.NewNode())); err != nil {
+	if err := check(ids.NewNode()); err != nil {
 		t.Errorf("another cluster has its address: %v", err)
 	}
 	s.Close()
-	if err := checkNoClusterRuns(t.Context(), backup(node)); err != nil {
+	if err := check(node); err != nil {
 		t.Errorf("when it is stopped: %v", err)
 	}
 }

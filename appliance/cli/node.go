@@ -77,6 +77,7 @@ func yes(b bool) string {
 type nodeRemoveCmd struct {
 	Node string `arg:"" help:"The node's name."`
 	lossOption
+	adminTokenOption
 }
 
 func (nodeRemoveCmd) examples() []example {
@@ -101,7 +102,8 @@ func (cmd nodeRemoveCmd) remove(e *env) error {
 			e.printNotice(escapeControls(left.Bound))
 			left.Text = strings.TrimSuffix(left.Text, left.Bound)
 		}
-		if err := c.RemoveNodeAccepting(e.ctx, cmd.Node, cmd.ids()); err != nil {
+		choices := api.RemoveNodeQuery{AcceptLoss: cmd.AcceptLoss, KeepAdminToken: cmd.KeepAdminToken}
+		if err := c.RemoveNodeWith(e.ctx, cmd.Node, choices); err != nil {
 			return err
 		}
 		return e.done("%s", strings.TrimSpace(cmd.Node+" is no longer a node of the cluster.\n"+left.Text))

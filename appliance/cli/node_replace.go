@@ -16,6 +16,7 @@ type nodeReplaceCmd struct {
 	NoWait bool   `help:"Begin, and do not wait until all replicas have moved. The same command ends it later."`
 	Detach bool   `help:"Begin, and let the leader finish it."`
 	lossOption
+	adminTokenOption
 }
 
 func (nodeReplaceCmd) examples() []example {
@@ -49,7 +50,7 @@ func (cmd nodeReplaceCmd) Run(e *env) error {
 		}
 		out, err := e.replace(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
 			out, err := c.ReplaceNode(e.ctx, cmd.Old, api.ReplaceNode{By: cmd.New, Yes: e.Yes, Remove: !cmd.Keep,
-				Finish: finish, AcceptLoss: cmd.AcceptLoss})
+				Finish: finish, AcceptLoss: cmd.AcceptLoss, KeepAdminToken: cmd.KeepAdminToken})
 			if err != nil && !cmd.Keep && e.isRemovedHere(cmd.Old) { // the old node has stopped before it could answer
 				return api.Emptying{Done: true, Removed: true}, nil
 			}

@@ -123,6 +123,7 @@ func TestGivenFiles(t *testing.T) {
 		"repository add passphrase-file":     {repository + " --passphrase-file", secret, secrets},
 		"repository set passphrase-file":     {"repository set r --passphrase-file", secret, secrets},
 		"repository confirm passphrase-file": {"repository confirm r --passphrase-file", secret, secrets},
+		"catalog confirm sheet":              {"catalog confirm --sheet", string(recovery), sheets},
 		"encryption on sheet":                {"encryption on --sheet", string(recovery), sheets},
 		"notify add ca":                      {mail + " --ca", ca, cas},
 		"certificate upload password-file":   {"certificate upload secrets.go --password-file", secret, secrets},

@@ -75,6 +75,10 @@ func printRemovedUser(w io.Writer, name string, out api.RemovedUser) {
 		fmt.Fprintf(w, "These tokens, which %s has made, go on: %s. pmsapp token remove TOKEN ends one.\n", name,
 			strings.Join(out.Tokens, ", "))
 	}
+	for _, site := range out.Pairs {
+		fmt.Fprintf(w, "The standby pair with site %s, which %s has made, goes on. pmsapp standby remove ends it.\n",
+			escapeControls(site), name)
+	}
 	if out.WasAdmin {
 		fmt.Fprintf(w, "%s was an admin, and may know the admin token, too: pmsapp admin token --new ends it.\n", name)
 	}

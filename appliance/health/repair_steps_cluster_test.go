@@ -205,3 +205,12 @@ func TestRenewCertificate(t *testing.T) {
 		{endsIn(90 * day), "", "", "is corrected"},
 	})
 }
+
+func TestConfirmCatalogSheet(t *testing.T) {
+	walkRepair(t, []repairStep{
+		{func(s *site) {
+			s.State.Upgraded, s.State.CatalogKey = catalog.Version, catalog.CatalogKey{Key: "key", Needed: true}
+		}, "pmsapp catalog sheet", "catalog-sheet", "recovery sheet"},
+		{func(s *site) { s.State.CatalogKey.Confirmed = true }, "", "", "needs no confirmation any more"},
+	})
+}

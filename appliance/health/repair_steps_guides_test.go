@@ -39,6 +39,7 @@ func walksByGuide() map[string]func(*testing.T) {
 		"add-repository":   TestNewBackupDisk,
 		"sheet":            TestNewBackupDisk,
 		"schedule-backups": TestRestoreVolume,
+		"catalog-sheet":    TestConfirmCatalogSheet,
 		"encrypt-disks":    TestEncryptDisks,
 		"new-disk-key":     TestChangeRecoveryKey,
 		"disk-sheet":       nil, // it only prints, so the cluster has no other state afterwards

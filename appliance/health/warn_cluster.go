@@ -19,7 +19,8 @@ const maxBackupAge = 72 * time.Hour
 
 // clusterWarnings applies the rules of this file.
 func clusterWarnings(f Facts) []warning.Warning {
-	return f.applyRules(catalogsDiffering, backupsAtRisk, catalogFilling, keysExposed, mixedReleases, upgradeReady)
+	return f.applyRules(catalogsDiffering, backupsAtRisk, catalogFilling, keysExposed, mixedReleases, upgradeReady,
+		sheetUnconfirmed, secretsMissing)
 }
 
 func catalogsDiffering(f Facts) (out []warning.Warning) {
@@ -49,6 +50,26 @@ func backupsAtRisk(f Facts) (out []warning.Warning) {
 		out = append(out, warning.CatalogBackup.About(warning.Cluster(),
 			warning.Backup{UnencryptedServer: f.UnencryptedBackupServer}))
 	}
+	return out
+}
+
+// sheetUnconfirmed warns only once a backup has left a node. Until then each one lies beside its key.
+func sheetUnconfirmed(f Facts) []warning.Warning {
+	key, copies := f.State.CatalogKey, f.State.Overrides.Backup
+	isCopied := copies != nil && (copies.Directory != "" || copies.URL != "")
+
+	if !f.State.SealsSecrets() || key.Confirmed || (!key.Needed && !isCopied) {
+		return nil
+	}
+
+	return singleWarning(warning.CatalogSheet.About(warning.Cluster(), warning.None{}))
+}
+
+func secretsMissing(f Facts) (out []warning.Warning) {
+	for _, missing := range f.State.MissingSecrets() {
+		out = append(out, warning.SecretMissing.About(warning.Cluster(), warning.LostSecretOf(missing)))
+	}
+
 	return out
 }
 

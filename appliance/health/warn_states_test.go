@@ -580,6 +580,15 @@ func clusterStates() []troubled {
 			s.node(1).Machine.Updates = &Updates{DebianOnly: true, KeyExpires: s.Now.AddDate(0, 0, -1)}
 		}},
 		{"an old boot loader", func(s *site) { s.node(1).Machine.Updates = &Updates{HasOldBootLoader: true} }},
+		{"an unconfirmed sheet for the catalog", func(s *site) {
+			s.State.Upgraded, s.State.CatalogKey = catalog.Version, catalog.CatalogKey{Key: "key", Needed: true}
+		}},
+		{"secrets that a restore lacked", func(s *site) {
+			lost := catalog.StandIn("abcdefghijk")
+			s.State.Hosts = map[string]catalog.Host{"esx1": {Name: "esx1", CHAPUser: "esx1", CHAPSecret: lost,
+				MutualUser: "pms", MutualSecret: lost}}
+			s.State.Overrides.UPS = map[string]catalog.UPS{"a": {User: "nut", Password: catalog.Secret(lost)}}
+		}},
 		{"exposed keys", func(s *site) { s.State.Keys.Exposed = []string{"c"} }},
 		{"exposed keys of a name that is in use", func(s *site) { s.State.Keys.Exposed = []string{"B", "c"} }},
 		{"new keys", func(s *site) { s.State.Keys.Change = &catalog.KeyChange{} }},

@@ -12,7 +12,7 @@ import (
 func TestReceiverSecrets(t *testing.T) {
 	slack := catalog.Receiver{Form: "slack", URL: "https://hooks.slack.com/services/T0/B0/xyz"}
 	mail := catalog.Receiver{Form: "mail", URL: "smtps://mail.example.com:465", Secret: []byte("the password")}
-	secrets := receiverSecrets(&catalog.State{Receivers: map[string]catalog.Receiver{"a": slack, "b": mail}})
+	secrets := quotableSecrets(&catalog.State{Receivers: map[string]catalog.Receiver{"a": slack, "b": mail}})
 	for _, want := range []string{"the password", "/services/T0/B0/xyz"} {
 		if !slices.Contains(secrets, want) {
 			t.Errorf("%q is not in %q", want, secrets)

@@ -18,6 +18,8 @@ import (
 // Guards returns the guards of these calls.
 func (m *Manager) Guards() []api.Guard {
 	return []api.Guard{
+		api.NewChoiceGuard(api.RemoveNodeEndpoint, m.choiceOfRemoval),
+		api.NewChoiceGuard(api.ReplaceNodeEndpoint, m.choiceOfReplacement),
 		api.NewGuard(api.TransferEndpoint, guard(m, m.planOfTransfer)),
 		api.NewGuard(api.BeginMaintenanceEndpoint, guard(m, m.planOfMaintenance)),
 		api.NewGuard(api.BeginDrillEndpoint, guard(m, m.planOfDrill)),
@@ -156,7 +158,7 @@ func (m *Manager) planOfReplacement(in api.Input[api.None, api.ReplaceNode]) pla
 	})
 }
 
-func (m *Manager) planOfRemoval(in api.Input[api.LossQuery, api.None]) plan {
+func (m *Manager) planOfRemoval(in api.Input[api.RemoveNodeQuery, api.None]) plan {
 	return m.withNode(in.Name, func(n catalog.Node) plan {
 		if n.ID == m.cfg.Cluster.Self() { // The handler refuses that.
 			return plan{}

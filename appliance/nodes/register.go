@@ -9,6 +9,7 @@ import (
 // Register implements subject.Subject.
 func (m *Manager) Register(r *subject.Registry) {
 	m.registerAdminToken(r)
+	m.registerAdminTokenNodes(r)
 	m.registerDrill(r)
 	m.registerForceQuorum(r)
 	m.registerKeys(r)

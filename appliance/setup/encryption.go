@@ -33,7 +33,7 @@ func (p Plan) initEncrypted(ctx context.Context, c config.Config) (bootstrap.Mad
 	if err != nil {
 		return bootstrap.Made{}, api.Errorf(api.ErrInvalid.In("key"), "", "%v", err)
 	}
-	made, err := bootstrap.InitEncrypted(ctx, c, "", []recoverykey.Key{key}, p.firstCommands(time.Now())...)
+	made, err := bootstrap.InitEncrypted(ctx, c, nil, []recoverykey.Key{key}, p.firstCommands(time.Now())...)
 	return made, cannotEncrypt(err)
 }
 

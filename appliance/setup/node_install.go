@@ -179,7 +179,7 @@ func (s *server) stageIdentity(ctx context.Context, p Plan, c config.Config) err
 	case p.Encrypt != nil:
 		want.made, err = p.initEncrypted(ctx, final)
 	default:
-		want.made, err = bootstrap.Init(ctx, c, "", p.firstCommands(time.Now())...)
+		want.made, err = bootstrap.Init(ctx, c, nil, p.firstCommands(time.Now())...)
 	}
 	if err == nil {
 		s.staged = want

@@ -260,7 +260,7 @@ func TestNodeMeanwhile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := bootstrap.Init(t.Context(), cfg, ""); err != nil {
+	if _, err := bootstrap.Init(t.Context(), cfg, nil); err != nil {
 		t.Fatal(err)
 	}
 	identity := filepath.Join(b.state, "identity")

@@ -116,7 +116,7 @@ func TestOwnGroupsStay(t *testing.T) {
 		Exports:   map[ids.Volume]catalog.Export{{1}: {From: of("of-export")}},
 		Snapshots: map[ids.Volume][]catalog.Snapshot{{1}: {{Export: &catalog.SnapshotExport{From: of("of-snapshot")}}}}}
 	st.Volumes = map[ids.Volume]catalog.Volume{{1}: {ID: ids.Volume{1}}}
-	st.Pairing.Sites = map[string][]byte{}
+	st.Pairing.Sites = map[string]catalog.SecretBytes{}
 
 	s := site.Of(catalog.Empty())
 	for _, name := range []string{"filled", "of-host", "of-export", "of-snapshot", "new"} {

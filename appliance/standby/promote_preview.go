@@ -59,7 +59,7 @@ func withPointOf(st *catalog.State, packed []byte) (*catalog.State, catalog.Reco
 		point.Volumes = append(point.Volumes, catalog.PointVolume{Volume: local.ID, Name: v.Name, Snapshot: x.ID})
 	}
 
-	then.Pairing.Sites = map[string][]byte{point.Site: packed}
+	then.Pairing.Sites = map[string]catalog.SecretBytes{point.Site: packed}
 	then.Pairing.Points = append(slices.Clip(st.Pairing.Points), point)
 
 	return &then, point, nil

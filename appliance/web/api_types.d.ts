@@ -109,6 +109,10 @@ export interface Alone {
   without: string
 }
 
+export interface AskCatalogSheet {
+  new_key?: boolean
+}
+
 export interface AskSheet {
   new?: boolean
   replace?: Spare[]
@@ -320,6 +324,10 @@ export interface ComparedNode {
   name: string
   result: string
   why?: string
+}
+
+export interface ConfirmCatalogSheet {
+  key: string
 }
 
 export interface ConfirmSheet {
@@ -2078,6 +2086,7 @@ export interface RemovePool {
 export interface RemovedUser {
   done: boolean
   no_admin?: boolean
+  pairs?: string[]
   tokens?: string[]
   was_admin?: boolean
 }
@@ -2125,6 +2134,7 @@ export interface ReplaceNode {
   accept_loss?: string
   by: string
   finish?: boolean
+  keep_admin_token?: boolean
   remove?: boolean
   yes?: boolean
 }

@@ -27,6 +27,7 @@
 //	connections.js       the portals, target and LUN of a volume, and the mount address of a share
 //	start.js             the welcome after the set-up, with the first steps
 //	catalog_compare.js   compares the catalogs of the nodes
+//	catalog_sheet.js     the recovery sheet for the backups of the catalog
 //	host_timeouts.js     the timeouts of single hosts
 //	history.js           I/O and space over time; charts.js draws a chart, and chart_axes.js scales it
 //	diagram*.js          the diagram of the cluster on the overview

@@ -171,21 +171,14 @@ func (s *State) emitBackupReductions(before *State, b Body, now time.Time) {
 	}
 }
 
-// ForUnsealedBackup returns the copy of the state for a backup that anybody can read who gets the file. It lacks all
-// that leads to the backups of volumes: the secrets of the repositories, which an admin gives again after a restore,
-// and the password hashes and the URL for copies, which a restore drops anyway.
+// ForUnsealedBackup returns the copy of the state for a backup in the format before SealedSecretsSince, which anybody
+// can read who gets the file. It lacks the secrets of the repositories, which an admin gives again after a restore.
 func (s *State) ForUnsealedBackup() *State {
-	s = s.clone()
+	s = s.WithoutUnrestoredSecrets()
 
 	for _, r := range s.Repositories {
 		r.Secrets = Secrets{}
 		s.setRepository(r)
-	}
-
-	s.dropPasswords()
-
-	if copies := s.Overrides.Backup; copies != nil {
-		s.Overrides.Backup = &BackupCopies{Directory: copies.Directory}
 	}
 
 	return s
@@ -196,7 +189,7 @@ func (s *State) ForUnsealedBackup() *State {
 // All backup schedules are paused in the copy.
 func (s *State) ForBackupRun() *State {
 	s = s.clone()
-	s.Repositories = nil
+	s.Repositories, s.CatalogKey = nil, CatalogKey{} // That key leads to their secrets, too.
 	for _, x := range s.SchedulesByName() {
 		if !x.BackupTo.IsZero() {
 			x.SetRepositories()

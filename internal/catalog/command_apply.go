@@ -43,6 +43,7 @@ func Apply(s *State, index uint64, entry []byte) (*State, Result, error) {
 	if err != nil {
 		return next, Result{}, err
 	}
+	changed.endWithMakers(c)
 	changed.emitBackupReductions(s, c.Body, c.Time)
 	result.Index = index
 	if c.Request != "" {

@@ -16,6 +16,8 @@ var commandTable = map[string][]commandType{
 		commandOf[UseToken]("use-token", firstVersion),
 		commandOf[RedeemToken]("redeem-token", KeysSince),
 		commandOf[EndToken]("end-token", KeysSince),
+		commandOf[SetCatalogKey]("set-catalog-key", SealedSecretsSince),
+		commandOf[RecordAdminTokenNodes]("admin-token-nodes", SecretMakersSince),
 		commandOf[AdmitNode]("admit-node", KeysSince),
 		commandOf[ChangeKeys]("change-keys", KeysSince),
 		commandOf[OfferKeys]("offer-keys", KeysSince),

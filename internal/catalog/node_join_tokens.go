@@ -22,6 +22,8 @@ type JoinToken struct {
 	// By describes the machine that has used the token. It is nil for a token that is unused, or was used before the
 	// upgrade was finished. It is never changed in place.
 	By *TokenUse `json:"By,omitempty"`
+	// Maker is who has made the token. An unused token ends with the rights of its maker.
+	Maker Maker `json:"Maker,omitzero"`
 }
 
 // TokenUse describes the machine that has used a join token.
@@ -98,6 +100,8 @@ func (s *State) addToken(c Command, t JoinToken) error {
 // usableToken returns the index of a token that has not expired. An unused token must also be for the machine's role,
 // witness or storage node.
 func (s *State) usableToken(c Command, digest []byte, witness bool) (i int, err error) {
+	s.endWithMakers(c)
+
 	if i = s.tokenAt(digest); i < 0 {
 		return i, fmt.Errorf("%w is not known here", ErrToken)
 	}

@@ -25,6 +25,9 @@ var ErrPairing = fault.New(fault.Conflict, "the role of this site does not allow
 
 // Pairing is what a cluster knows of the other site. Nothing in it is changed in place.
 type Pairing struct {
+	// Maker is who has made the invitation at this site, or has used that of the other one.
+	Maker Maker `json:"Maker,omitzero"`
+
 	// Invitation is set at a primary site. Demotion identifies the demotion that a switch has to name.
 	Invitation *Invitation `json:"Invitation,omitempty"`
 	Demotion   ids.ID      `json:"Demotion,omitzero"`
@@ -39,8 +42,9 @@ type Pairing struct {
 	Primary *PrimarySite `json:"Primary,omitempty"`
 	Cut     *SiteCut     `json:"Cut,omitempty"`
 	// Points has the recovery points, the oldest first. Sites has their compressed site.json, by its digest.
-	Points []RecoveryPoint   `json:"Points,omitempty"`
-	Sites  map[string][]byte `json:"Sites,omitempty"`
+	// These have the configurations of guests.
+	Points []RecoveryPoint        `json:"Points,omitempty"`
+	Sites  map[string]SecretBytes `json:"Sites,omitempty"`
 	// Keep and Limit are this site's own settings for the times when it is the standby. Limit is in bytes a second.
 	Keep  schedule.Keep `json:"Keep,omitzero"`
 	Limit int64         `json:"Limit,omitempty"`
@@ -93,21 +97,7 @@ func (p *Pairing) Retention() schedule.Keep {
 	return p.Keep
 }
 
-// Secrets returns the tokens of the pair that the catalog has in plain text.
-func (p *Pairing) Secrets() (all []string) {
-	if p.Primary != nil {
-		all = append(all, string(p.Primary.Peer.Token))
-	}
-	if p.Former != nil {
-		all = append(all, string(p.Former.Peer.Token))
-	}
-	if p.Promotion != nil {
-		all = append(all, string(p.Promotion.Token))
-	}
-	return all
-}
-
-// dropTokens removes what Secrets returns, for a backup. The tokens read all paired volumes, and no restore uses them.
+// dropTokens removes the tokens of the pair, for a backup. They read all paired volumes, and no restore uses them.
 func (p *Pairing) dropTokens() {
 	if p.Primary != nil {
 		p.Primary = new(*p.Primary)

@@ -55,6 +55,7 @@ type (
 		Digest  []byte   `json:"Digest"`
 		Volumes []string `json:"Volumes"`
 		Every   int64    `json:"Every"`
+		Maker   Maker    `json:"Maker,omitzero"`
 	}
 	// ClaimInvitation binds the invitation with this digest to one standby. A repetition succeeds.
 	ClaimInvitation struct {
@@ -141,6 +142,7 @@ func (b InviteStandby) apply(s *State, c Command) (Result, error) {
 	case len(b.Digest) != sha256.Size:
 		return Result{}, invalid("an invitation needs a digest")
 	}
+	p.Maker = b.Maker
 	p.Invitation = &Invitation{Digest: b.Digest, Made: c.Time, Volumes: b.Volumes, Every: b.Every,
 		Countdown: s.prolonged(Countdown{}, c.Time, c.Time.Add(InvitationLifetime)),
 		Excluded:  s.unnamedOwnVolumes(b.Volumes)}
@@ -148,6 +150,8 @@ func (b InviteStandby) apply(s *State, c Command) (Result, error) {
 }
 
 func (b ClaimInvitation) apply(s *State, c Command) (Result, error) {
+	s.endWithMakers(c)
+
 	if err := s.Pairing.Invitation.CheckClaim(b, c.Time); err != nil {
 		return Result{}, err
 	}

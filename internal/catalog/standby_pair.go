@@ -19,6 +19,7 @@ type (
 		Primary PrimarySite `json:"Primary"`
 		Group   ids.ID      `json:"Group,omitzero"`
 		Site    []byte      `json:"Site,omitempty"`
+		Maker   Maker       `json:"Maker,omitzero"`
 	}
 	// SetStandby changes how this site pulls and keeps recovery points. A field that is nil stays as it is.
 	SetStandby struct {
@@ -69,6 +70,8 @@ func (b PairStandby) apply(s *State, c Command) (Result, error) {
 	if p := &s.Pairing; s.Upgraded >= FailbackSince && p.Primary == nil {
 		p.FailingBack = p.Invitation.IsClaimed()
 	}
+
+	s.Pairing.Maker = b.Maker
 
 	return Result{}, s.becomeStandby(c, b.Primary, b.Group, b.Site, PinnedBeforeFailback)
 }
@@ -198,6 +201,7 @@ func (EndPairing) apply(s *State, c Command) (Result, error) {
 		s.voidCopies()
 	}
 	p.Invitation, p.Demotion, p.Switched, p.Primary, p.Cut, p.Promotion = nil, ids.ID{}, nil, nil, nil, nil
+	p.Maker = Maker{}
 	s.releaseSnapshots(c.Time, isCutSnapshot)
 	s.tidyPoints()
 	return Result{}, nil

@@ -247,7 +247,7 @@ func (s *State) tidyPoints() {
 		needed[p.Cut.Site] = true
 	}
 	p.Sites = maps.Clone(p.Sites)
-	if maps.DeleteFunc(p.Sites, func(key string, _ []byte) bool { return !needed[key] }); len(p.Sites) == 0 {
+	if maps.DeleteFunc(p.Sites, func(key string, _ SecretBytes) bool { return !needed[key] }); len(p.Sites) == 0 {
 		p.Sites, p.Points = nil, nil
 	}
 }

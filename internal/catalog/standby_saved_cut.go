@@ -126,7 +126,7 @@ func (s *State) storeSite(site []byte) (string, error) {
 	if len(site) == 0 || len(site) > MaxSiteBytes {
 		return "", invalid("a site.json of %d compressed bytes, where %d are the most", len(site), MaxSiteBytes)
 	}
-	all, key := map[string][]byte{}, SiteDigest(site)
+	all, key := map[string]SecretBytes{}, SiteDigest(site)
 	maps.Copy(all, s.Pairing.Sites)
 	all[key], s.Pairing.Sites = site, all
 	return key, nil

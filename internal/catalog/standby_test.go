@@ -21,7 +21,8 @@ func TestBackupHasNoSiteTokens(t *testing.T) {
 		if err := WriteBackup(&b, s); err != nil {
 			t.Fatal(err)
 		}
-		if live := s.Pairing.Secrets(); !slices.Equal(live, slices.Repeat([]string{string(token)}, 3)) {
+		live := []Secret{s.Pairing.Primary.Peer.Token, s.Pairing.Former.Peer.Token, s.Pairing.Promotion.Token}
+		if !slices.Equal(live, slices.Repeat([]Secret{token}, 3)) {
 			t.Errorf("the catalog has the tokens %q after its backup", live)
 		}
 		return b.Bytes()

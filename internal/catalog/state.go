@@ -35,6 +35,8 @@ type State struct {
 	Epoch   uint64      `json:"Epoch"`  // the epoch of the newest take-over (invariant 6)
 	Leader  ids.Node    `json:"Leader"` // the node that took over with Epoch
 	Admin   []byte      `json:"Admin"`  // the SHA-256 digest of the admin token
+	// AdminTokenNodes has the sorted names of the nodes that were last found to have the admin token in a file.
+	AdminTokenNodes []string `json:"AdminTokenNodes,omitempty"`
 	// Base is the first epoch after the catalog was restored from a backup, and is higher than all epochs before the
 	// restore; 0 if the catalog was never restored. Former has the nodes that are known only from that backup.
 	Base   uint64     `json:"Base,omitempty"`
@@ -44,6 +46,9 @@ type State struct {
 	// LineageKeys has the keys with which a restored cluster can notify the former nodes that they are superseded. It
 	// is set only in a backup of the catalog (lineage_keys.go).
 	LineageKeys []SecretBytes `json:"LineageKeys,omitempty"`
+	// CatalogKey seals the secrets in backups of the catalog. SealedSecrets is set only in such a backup.
+	CatalogKey    CatalogKey     `json:"CatalogKey,omitzero"`
+	SealedSecrets *SealedSecrets `json:"SealedSecrets,omitempty"`
 	// Upgraded is the catalog version to which an admin has finished the upgrade, or 0 if no upgrade was finished
 	// (upgrade.go).
 	Upgraded int `json:"Upgraded,omitempty"`

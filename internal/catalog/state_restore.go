@@ -46,6 +46,8 @@ func (v *Volume) TimesLost() uint64 { return v.Losses % lossStep }
 func RestoredState(old *State, lineage ids.Lineage, admin []byte, now time.Time) *State {
 	s := restoredState(old.raisedToFloor(), lineage, admin, now)
 	s.forgetPendingWork()
+	s.AdminTokenNodes = nil
+	s.CatalogKey.Needed = false // No backup of this lineage has left a node.
 	s.restorePairing(false)
 	s.skipLUNs()
 	s.appendEvents([]Event{{Index: s.Index, Time: now, Kind: "catalog-restored", Text: fmt.Sprintf(
@@ -59,7 +61,7 @@ func RestoredState(old *State, lineage ids.Lineage, admin []byte, now time.Time)
 // event, and skips no LUN numbers.
 func restoredState(old *State, lineage ids.Lineage, admin []byte, now time.Time) *State {
 	s := old.clone()
-	s.Lineage, s.Admin, s.LineageKeys = lineage, admin, nil
+	s.Lineage, s.Admin, s.LineageKeys, s.SealedSecrets = lineage, admin, nil, nil
 	s.Base = historyNumber(old.Epoch, now) * baseStep
 	s.Epoch, s.Leader = s.Base, ids.Node{}
 	s.Former = slices.SortedFunc(maps.Keys(s.Nodes), func(a, b ids.Node) int { return slices.Compare(a[:], b[:]) })

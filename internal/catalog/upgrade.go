@@ -93,7 +93,7 @@ func minVersion(b Body, since int) int {
 	since = max(since, nameMinVersion(b), spaceMinVersion(b), sourcesMinVersion(b), paddingMinVersion(b),
 		eventsMinVersion(b))
 	since = max(since, classMinVersion(b), linksMinVersion(b), backupsMinVersion(b), destinationsMinVersion(b))
-	since = max(since, freezesMinVersion(b), standbyMinVersion(b))
+	since = max(since, freezesMinVersion(b), standbyMinVersion(b), makerMinVersion(b))
 	since = max(since, discardMinVersion(b))
 	switch b := b.(type) {
 	case FinishUpgrade:

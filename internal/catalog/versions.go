@@ -379,6 +379,10 @@ const (
 const (
 	// From GrowingChecksumLogsSince on, a checksum log starts small, and grows with the writes.
 	GrowingChecksumLogsSince = 28
+	// From SealedSecretsSince on, backups of the catalog have their secrets sealed (SetCatalogKey).
+	SealedSecretsSince = 28
+	// SecretMakersSince adds the makers of join tokens, invitations and pairs, and RecordAdminTokenNodes.
+	SecretMakersSince = 28
 	// From KeptBlocksSince on, the bytes that a returning replica has of an unreadable block are kept for the admin.
 	KeptBlocksSince = 28
 	// From NewerTreesSince on, ForceVolume can take a share's file tree from the pool's copy.

@@ -96,11 +96,12 @@ func TestRemovePoolAndNode(t *testing.T) {
 	pool := c.Nodes[0].Config.Pools[0]
 	c.Refuses("is still in use", "pool remove node1", pool)
 	ok("pool", "evacuate", "node1", pool, "--cancel")
-	c.Refuses("pmsapp node remove node1", "node replace node1 node3")
+	c.Refuses("pmsapp node remove node1", "node replace node1 node3 --keep-admin-token")
 	compare(c, "v", want)
 	c.Must(c.Kill(0))
-	if out := ok("node", "remove", "node1"); !strings.Contains(out, "Without node1, 2 copies are left of w") {
-		t.Errorf("%s", out)
+	left := ok("node", "remove", "node1", "--keep-admin-token")
+	if !strings.Contains(left, "Without node1, 2 copies are left of w") {
+		t.Errorf("expected what is left of w, got %s", left)
 	}
 	c.AwaitStatus("the replicas to be on the others", func(s api.Status) bool {
 		return hasReplicasOn(s, "v", "node2", "node3") && hasReplicasOn(s, "w", "node2", "node3")

@@ -63,12 +63,13 @@ func TestSplitBrain(t *testing.T) {
 	s.settled("idle")
 	backup := filepath.Join(t.TempDir(), "catalog")
 	s.admin("catalog backup %s", backup)
+	sheet := saveCatalogSheet(c)
 	for i := range c.Nodes {
 		s.Must(c.Kill(i))
 	}
 
 	s.Must(c.LoseState(0))
-	s.Must(c.Restore(t.Context(), backup))
+	s.Must(c.Restore(t.Context(), backup, "--sheet", sheet))
 	for _, v := range []string{"v", "idle"} {
 		s.Must(program.RetryOnConflict(t.Context(), func(context.Context) error {
 			_, err := pmsapp(t, bin, c.Nodes[0].File, "volume", "force", v, "--replica", "node1", "--yes")

@@ -35,6 +35,8 @@ func notFollowed() map[warning.Kind]string {
 		"flushes-ignored":        inGuests,
 		"pool-unused":            configFile,
 		"catalog-backup":         configFile,
+		"catalog-sheet":          "a person has to type the key back, as TestCatalogCopyHasNoSecretInClear does",
+		"secret-missing":         "it needs the secrets, and TestRestoreWithoutTheKeyKeepsLoginsClosed follows it",
 		"catalog-full":           "the users of shares have to remove files",
 		"several-writers":        "the remedy is on the Windows hosts",
 		"target-barred":          "the remedy is on the hosts",

@@ -38,7 +38,7 @@ func (s *site) copyOnServer() string {
 	return file
 }
 
-func TestCopiesOfTheCatalogLackTheSecretsAndARestoreAsksForThem(t *testing.T) {
+func TestRestoreWithoutTheCatalogsKeyAsksForTheSecretsOfRepositories(t *testing.T) {
 	t.Parallel()
 
 	bucket, nas := backupservers.S3(t), backupservers.SFTP(t)

@@ -99,7 +99,7 @@ func (s *site) removeNode(node string) {
 		s.removeReplicas(node, before)
 	}
 
-	s.Insist("node remove --yes " + node)
+	s.Insist("node remove --yes --keep-admin-token " + node)
 	s.Must(s.Terminate(s.Index(node), local.Timeout))
 
 	after := s.awaitCalm()

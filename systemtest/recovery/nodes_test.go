@@ -33,7 +33,7 @@ func removeNode(r *trial) {
 	r.Console = node2
 	r.destroyMachine(node1)
 	r.workOn()
-	r.admin("node remove node1 --yes")
+	r.admin("node remove node1 --yes --keep-admin-token")
 
 	r.interruptCopy(node2, func() { r.AddNode() })
 }

@@ -159,6 +159,7 @@ func adoptNewerVolume(r *trial) {
 
 	backup := filepath.Join(r.T.TempDir(), "catalog")
 	r.Run("catalog backup %s", backup)
+	sheet := r.keepCatalogSheet()
 	r.CreateVolume(newer, 8*agedsite.MiB)
 	r.Must(r.Write(newer, 0, agedsite.MiB))
 	created, err := r.Client().Volume(r.Ctx, newer)
@@ -170,7 +171,7 @@ func adoptNewerVolume(r *trial) {
 		r.Must(r.Cluster.LoseState(node))
 	}
 
-	r.admin("init --restore %s", backup)
+	r.admin("init --restore %s --sheet %s", backup, sheet)
 	r.ForgetRevokedTokens()
 	r.Start(node1)
 	r.Join(node2, "")

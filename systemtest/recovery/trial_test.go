@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -45,7 +47,21 @@ func newTrial(t *testing.T, row row) *trial {
 		r.Must(err)
 	}
 
+	r.keepCatalogSheet()
+
 	return r
+}
+
+// keepCatalogSheet confirms the recovery sheet for the catalog, and returns a file with it.
+func (r *trial) keepCatalogSheet() string {
+	sheet, err := r.Client().CatalogSheet(r.Ctx, api.AskCatalogSheet{})
+	r.Must(err)
+	r.Must(r.Client().ConfirmCatalogSheet(r.Ctx, sheet.Key))
+
+	file := filepath.Join(r.T.TempDir(), "sheet")
+	r.Must(os.WriteFile(file, []byte(strings.Join(sheet.Lines, "\n")), 0o600))
+
+	return file
 }
 
 // step logs what has just been done, and checks that it has destroyed no last copy.

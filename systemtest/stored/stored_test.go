@@ -205,7 +205,7 @@ func (s *site) restoreCatalog(file string) {
 	node := s.Nodes[0]
 	s.empty(node, "state")
 
-	s.run("init --restore %s", file)
+	s.run("init --restore %s --former-cluster-off", file)
 	s.start(node)
 	s.expectVersion(max(s.Version, catalog.Floor))
 

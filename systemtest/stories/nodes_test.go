@@ -17,7 +17,7 @@ func (s *site) deadNode() {
 	fresh, err := s.Add()
 	s.Must(err)
 	s.Must(s.Join(s.Ctx, fresh))
-	s.step("node", "replace", dead, s.Nodes[fresh].Name, "--yes")
+	s.step("node", "replace", dead, s.Nodes[fresh].Name, "--yes", "--keep-admin-token")
 	s.settled(func(st api.Status) error {
 		if slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.Name == dead }) {
 			return fmt.Errorf("%s is still a node", dead)

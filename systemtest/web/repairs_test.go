@@ -270,6 +270,7 @@ func TestLostNode(t *testing.T) {
 	o.sees("node3 takes the place of node1")
 	o.look("replacing a node")
 	o.types("Type node1 to confirm", "node1")
+	o.ticks("Keep the admin token valid")
 	o.press("Replace node1")
 	o.sees("node1 is replaced.")
 	o.hasReplicas(o.Nodes[1].Config.Pools[0], o.Nodes[i].Config.Pools[0])

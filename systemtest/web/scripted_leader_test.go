@@ -161,7 +161,7 @@ func TestPageShowsOnlyWhatTheLeaderAnswers(t *testing.T) {
 			b.until("opening "+view, `document.querySelector('main h1')?.innerText === %q`, view)
 		}
 		b.tab("Downloads")
-		b.sees("catalog backup. It has the settings of the cluster and the passwords of its hosts")
+		b.sees("catalog backup. It has the settings of the cluster, but not the data of volumes")
 		b.tab("Summary")
 		l.setResponse("/v1/status", strings.Replace(sampleStatus, `"version":"0.1"`, `"version":"0.2"`, 1))
 		b.sees("0.2") // the page has asked for the status again

@@ -56,6 +56,11 @@ func (t *tokenFile) containsToken(path string, digest []byte) bool {
 	return err == nil && bytes.Equal(sum[:], digest)
 }
 
+// IsIn tells whether the file in a state directory has the admin token with this digest.
+func IsIn(state string, digest []byte) bool {
+	return new(tokenFile).containsToken(filepath.Join(state, FileName), digest)
+}
+
 // StaleCopyRemover returns a function that deletes the admin token in a state directory when it sees that the token was
 // replaced. It has to be called regularly with the newest state of the catalog.
 func StaleCopyRemover(state string) func(*catalog.State) error {

@@ -92,6 +92,7 @@ var checkedParts = []struct {
 // uncheckedParts has all other parts of the catalog, by the reason why this package does not check them.
 var uncheckedParts = map[string]string{
 	"it has no setting": `Index Cluster Lineage Epoch Leader Base Former Trash ExpiryClock Deleted Events Requests Removed
+		AdminTokenNodes CatalogKey SealedSecrets
 		ReadSnapshots Calls PendingPurges
 		LastGroup Reservations Outcomes Alarms Keys Votes Removals LineageKeys LUNHistory TargetHistory Audit
 		SecondFactors Ancestors Incidents Repairs`,

@@ -149,6 +149,12 @@ const state = `
 	State: ReadSnapshots Overrides PendingPurges
 	PendingPurge: Pool Volume
 	State: LineageKeys LUNHistory TargetHistory
+	State: AdminTokenNodes CatalogKey SealedSecrets
+	CatalogKey: Key Confirmed Needed
+	SealedSecrets: Paths Data
+	Maker: User Node Token Digest
+	JoinToken: Maker
+	Pairing: Maker
 	State: SecondFactors
 	State: Pairing
 	Pairing: Invitation Demotion Unconfirmed Switched Primary Cut Points Sites Keep Limit Promotion Outcome Former Tree

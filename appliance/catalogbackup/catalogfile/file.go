@@ -1,5 +1,5 @@
 // Package catalogfile writes and reads the file that holds a backup of the catalog. The backup of an encrypted cluster
-// is sealed with its recovery key.
+// is sealed with its recovery key. Other backups have their secrets sealed (docs/adr/secrets.md).
 package catalogfile
 
 import (
@@ -23,12 +23,18 @@ type Info struct {
 	Volumes int       `json:"volumes"` // includes shares
 	Trash   int       `json:"trash"`
 	KeyID   string    `json:"key_id,omitempty"` // names the recovery key that has sealed it; empty: it is unencrypted
+
+	// SecretsKeyID names the key that has sealed only its secrets.
+	SecretsKeyID string `json:"secrets_key_id,omitempty"`
+	// LacksSecrets says that they were left out, because the cluster had no key yet.
+	LacksSecrets bool `json:"lacks_secrets,omitempty"`
 }
 
 // Describe describes the state that a backup contains.
 func Describe(s *catalog.State) Info {
 	return Info{Cluster: s.Cluster.String(), Index: s.Index, Newest: s.NewestEventTime(), Nodes: len(s.Nodes),
-		Volumes: len(s.Volumes), Trash: len(s.Trash), KeyID: s.DiskEncryption.Key}
+		Volumes: len(s.Volumes), Trash: len(s.Trash), KeyID: s.DiskEncryption.Key,
+		SecretsKeyID: string(SecretsKey(s)), LacksSecrets: s.SealedSecrets != nil && SecretsKey(s) == ""}
 }
 
 // Save checks that a backup can be restored, and writes it to a file that only its owner may read. The file is
@@ -47,7 +53,8 @@ func Save(file string, b []byte) (Info, error) {
 	return out, nil
 }
 
-// Read reads a backup from a file. The error is cluster.ErrBackup if the file is not a valid backup.
+// Read reads a backup from a file, and leaves its SealedSecrets sealed. The error is cluster.ErrBackup if the file is
+// not a valid backup.
 func Read(file string, keys ...recoverykey.Key) (*catalog.State, error) {
 	f, err := os.Open(file)
 	if err != nil {

@@ -12,10 +12,15 @@ import (
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 )
 
-// Encode returns a backup of a catalog, which is sealed if the cluster is encrypted. Otherwise it lacks the secrets of
-// the repositories.
-func Encode(st *catalog.State, keyOf func(*catalog.State) (recoverykey.Key, error)) ([]byte, error) {
-	if !st.DiskEncryption.IsOn() {
+// Encode returns a backup of a catalog. It is wholly sealed if the cluster is encrypted, and otherwise its secrets are.
+// Until the upgrade is finished, it has the format that the former release restores.
+func Encode(st *catalog.State, keyOf func(*catalog.State) (recoverykey.Key, error)) (_ []byte, err error) {
+	switch {
+	case st.SealsSecrets():
+		if st, err = sealSecrets(st); err != nil {
+			return nil, err
+		}
+	case !st.DiskEncryption.IsOn():
 		st = st.ForUnsealedBackup()
 	}
 

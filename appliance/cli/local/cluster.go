@@ -236,9 +236,10 @@ func (c *Cluster) LoseState(i int) error {
 }
 
 // Restore creates the cluster again on the first node, which must have no state, from a backup of the catalog. Then it
-// starts that node.
-func (c *Cluster) Restore(ctx context.Context, backup string) error {
-	if err := c.command(ctx, "init", "--restore", backup, "--config", c.Nodes[0].File); err != nil {
+// starts that node. The other nodes must be off. The flags are further ones for pmsapp init.
+func (c *Cluster) Restore(ctx context.Context, backup string, flags ...string) error {
+	args := append([]string{"init", "--restore", backup, "--former-cluster-off", "--config", c.Nodes[0].File}, flags...)
+	if err := c.command(ctx, args...); err != nil {
 		return err
 	}
 	if err := c.Start(0); err != nil {

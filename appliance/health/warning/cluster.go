@@ -46,7 +46,7 @@ var CatalogBackup = declare(declaration[Backup]{
 		case a.UnencryptedServer != "":
 			return "backups of the catalog go to " + a.UnencryptedServer +
 				" by http://, so others in the network can read the " +
-				"CHAP secrets and passwords in them: use an address that begins with https://"
+				"settings and the names of files in them: use an address that begins with https://"
 		case a.Error != "":
 			return fmt.Sprintf("%s could not back up the catalog: %s", s, a.Error)
 		case a.DaysOld == 0:

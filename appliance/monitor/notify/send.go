@@ -111,6 +111,9 @@ func Send(ctx context.Context, r catalog.Receiver, m Message) error {
 	if !ok {
 		return fmt.Errorf("this release does not know receivers of the form %.40q", r.Form)
 	}
+	if r.URL == "" {
+		return errors.New("its address is missing, because the catalog was restored without its key")
+	}
 	if c, isChat := chatOf(r); isChat {
 		return c.send(ctx, r, m)
 	}

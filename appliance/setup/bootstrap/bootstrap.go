@@ -34,10 +34,11 @@ type Made struct {
 	// it, which have to join again.
 	Backup *catalogfile.Info `json:"backup,omitempty"`
 	Absent []string          `json:"absent,omitempty"`
+	// WithoutSecrets says that the key of the backup's secrets was missing. SetAgain says what to set again.
+	WithoutSecrets bool     `json:"without_secrets,omitempty"`
+	SetAgain       []string `json:"set_again,omitempty"`
 	// Dropped has the overrides of the backup, of which the restored cluster keeps only the UPS.
 	Dropped catalog.Overrides `json:"-"`
-	// Repositories has those of the backup, which lack their secrets unless it was sealed.
-	Repositories []catalog.Repository `json:"-"`
 	// Blocked is for the result of ProbeJoin.
 	Blocked []cluster.BlockedPort `json:"blocked,omitempty"`
 	// Former is the node that this machine replaces, or zero. Kept lists the pools of that node which the machine still
@@ -69,29 +70,26 @@ func (m *Made) InheritPools(cfg config.Config) error {
 	return nil
 }
 
-// Init makes this machine the first node of a new cluster. If backup is not empty, the cluster begins with the catalog
-// from that file. The error is cluster.ErrMember if this machine is a node already, and cluster.ErrBackup if the file
-// is not a valid backup.
-// Without a backup, the catalog begins with the catalog commands in the parameter more.
-func Init(ctx context.Context, cfg config.Config, backup string, more ...catalog.Body) (Made, error) {
+// Init makes this machine the first node of a new cluster. If backup is not nil, the cluster begins with its catalog.
+// Otherwise the catalog begins with the catalog commands in the parameter more. The error is cluster.ErrMember if this
+// machine is a node already.
+func Init(ctx context.Context, cfg config.Config, backup *Backup, more ...catalog.Body) (Made, error) {
 	return initWith(ctx, cfg, backup, nil, more)
 }
 
-func initWith(ctx context.Context, cfg config.Config, backup string, keys []recoverykey.Key,
+func initWith(ctx context.Context, cfg config.Config, backup *Backup, keys []recoverykey.Key,
 	more []catalog.Body) (Made, error) {
 	a, err := ownaddress.Advertise(cfg)
 	if err != nil {
 		return Made{}, err
 	}
 	var old *catalog.State
-	if backup != "" {
-		if old, err = catalogfile.Read(backup, keys...); err == nil {
-			err = cmp.Or(checkPoolsMounted(cfg, old), setRestoreKey(ctx, cfg, old, keys))
-		}
-		if err != nil {
+	var dropped catalogfile.Dropped
+	if backup != nil {
+		old, dropped = backup.State, backup.complete()
+		if err := cmp.Or(checkPoolsMounted(cfg, old), setRestoreKey(ctx, cfg, old, keys)); err != nil {
 			return Made{}, err
 		}
-		addFormerKeys(old, cfg.State)
 	}
 	token := filepath.Join(cfg.State, admintoken.FileName)
 	m, err := cluster.Init(cfg.State, cfg.Name, a.Cluster, old, func(ca *x509.Certificate) (string, error) {
@@ -104,12 +102,9 @@ func initWith(ctx context.Context, cfg config.Config, backup string, keys []reco
 	made := Made{Cluster: m.Cluster.String(), Node: m.Node.String(), TokenFile: token, Former: m.Former}
 	if old != nil {
 		b := catalogfile.Describe(old)
-		made.Backup, made.Dropped, made.Repositories = &b, old.Overrides, old.RepositoriesByName()
-		for _, n := range old.NodesByName() {
-			if n.Name != cfg.Name {
-				made.Absent = append(made.Absent, n.Name)
-			}
-		}
+		made.Backup, made.Dropped = &b, old.Overrides
+		made.Absent, made.WithoutSecrets = backup.OtherNodes(cfg.Name), backup.LacksSecrets()
+		made.SetAgain = secretsToSetAgain(old, dropped)
 	}
 	err = made.InheritPools(cfg)
 	return made, err

@@ -51,13 +51,3 @@ func checkPoolsMounted(cfg config.Config, old *catalog.State) error {
 	}
 	return nil
 }
-
-// addFormerKeys adds to a catalog backup the lineage keys that it finds in old state directories, which an admin has
-// renamed to a path such as /var/lib/pmsapp.old. They may be newer than the backup's own, and a backup of an older
-// release has none.
-func addFormerKeys(backup *catalog.State, state string) {
-	aside, _ := filepath.Glob(filepath.Clean(state) + "?*") // a pattern that is wrong matches nothing
-	for _, dir := range aside {
-		backup.LineageKeys = append(cluster.LineageKeysIn(dir, backup.Cluster), backup.LineageKeys...)
-	}
-}

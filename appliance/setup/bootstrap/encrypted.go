@@ -26,16 +26,15 @@ func NewSheet(node string) api.ClusterSheet {
 }
 
 // InitEncrypted prepares this machine as the first node of a new encrypted cluster, whose recovery key is keys[0]. If
-// the parameter file names a catalog backup, the cluster is restored from it; any of the keys may decrypt that backup.
-// The machine is a node only after Made.Install.
-func InitEncrypted(ctx context.Context, cfg config.Config, file string, keys []recoverykey.Key,
+// restored is not nil, the cluster begins with its catalog. The machine is a node only after Made.Install.
+func InitEncrypted(ctx context.Context, cfg config.Config, restored *Backup, keys []recoverykey.Key,
 	more ...catalog.Body) (Made, error) {
 	pending, err := diskencryption.BeginNode(ctx, cfg.State, cfg.Pools, keys...)
 	if err != nil {
 		return Made{}, err
 	}
 	cfg.State = pending.Dir
-	made, err := initWith(ctx, cfg, file, keys, append(more, catalog.SetDiskEncryption{Key: string(keys[0].ID())}))
+	made, err := initWith(ctx, cfg, restored, keys, append(more, catalog.SetDiskEncryption{Key: string(keys[0].ID())}))
 	return made.orDiscard(pending, err)
 }
 

@@ -68,7 +68,7 @@ func TestCheckAgreesWithStart(t *testing.T) {
 		"cluster = '%s'\napi = '%s'\nportal = '%s'\n", state, dir, port(), port(), port()), 0o600))
 	c, err := config.Load(file)
 	must(err)
-	_, err = bootstrap.Init(t.Context(), c, "")
+	_, err = bootstrap.Init(t.Context(), c, nil)
 	must(errors.Join(err, starts(t, file), os.CopyFS(kept, os.DirFS(dir))))
 
 	optional := []string{"pools.places", "group", "known", "growth", "served", "names", "node.token", "web.pem",

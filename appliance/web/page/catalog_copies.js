@@ -5,6 +5,7 @@ import { want } from './store.js'
 import { and, shell, time } from './format.js'
 import { badge, hintLine, part, press, table } from './parts.js'
 import { asks, sure } from './form.js'
+import { opens } from './guide_links.js'
 import { caFields, secretField } from './repository_forms.js'
 
 /** @import { Values } from './guide.js' */
@@ -25,6 +26,7 @@ const rowOf = n => ({ key: n.node, cells: [n.node, n.newest ? time(n.newest) : '
 /** @param {CatalogCopies} copies */
 const actionsOf = copies => [
   press('Copy the backups…', () => openCopiesForm(copies.nodes[0]), false, 'POST /v1/catalog/copies'),
+  opens('Recovery sheet for the catalog…', 'catalog-sheet'),
   copies.nodes.some(n => placesOf(n).length) && asks({ text: 'Stop copying', key: 'stop-copies', title: 'Stop copying the backups',
     says: 'The existing copies stay, and the nodes keep making their own backups.',
     change: { method: 'DELETE', path: '/v1/catalog/copies' }, cli: 'pmsapp catalog copies disable' }),
@@ -33,7 +35,7 @@ const actionsOf = copies => [
     change: { method: 'DELETE', path: '/v1/catalog/copies?reset=true' }, cli: 'pmsapp catalog copies reset' })]
 
 /** @param {NodeCatalogCopies} now */
-const openCopiesForm = now => sure('Copy the backups', "The backups have the cluster's secrets, so choose a place that nobody else can read.", {
+const openCopiesForm = now => sure('Copy the backups', "The backups have the cluster's settings and the names of files, so choose a place that nobody else can read.", {
   key: 'catalog-copies', button: 'Try and save', danger: false,
   fields: [
     { name: 'url', label: 'WebDAV server', optional: true,

@@ -9,10 +9,10 @@ export const aboutEncryption = 'This protects disks that are stolen or sent back
 
 /**
  * printableSheet shows a recovery sheet with buttons to print it and to confirm. `has` is called on confirmation.
- * @type {(sheet: Sheet, has: () => void) => any[]}
+ * @type {(sheet: Sheet, has: () => void, otherAction?: any) => any[]}
  */
-export const printableSheet = (sheet, has) => [h('pre', { class: 'sheet' }, sheet.lines.join('\n')),
-  h('p', { class: 'row' }, h('button', { type: 'button', class: 'main', onclick: () => print() }, 'Print'),
+export const printableSheet = (sheet, has, otherAction = '') => [h('pre', { class: 'sheet' }, sheet.lines.join('\n')),
+  h('p', { class: 'row' }, h('button', { type: 'button', class: 'main', onclick: () => print() }, 'Print'), otherAction,
     h('button', { type: 'button', onclick: has }, 'I have the sheet'))]
 
 /**

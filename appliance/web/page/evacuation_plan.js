@@ -70,3 +70,11 @@ export function consentTo(plan) {
     tell: () => plan.after_loss && notice('Keep the disk', plan.after_loss),
   }
 }
+
+/** adminTokenChoice is the part of a form that removes a node. The leader refuses at its field if it is needed. */
+export const adminTokenChoice = {
+  field: { name: 'keep_admin_token', type: 'check', optional: true, label: 'Keep the admin token valid, even if this node has it' },
+  flag: (/** @type {Values} */ f) => f.keep_admin_token ? ' --keep-admin-token' : '',
+  /** @type {(query: string, f: Values) => string} */
+  query: (query, f) => f.keep_admin_token ? `${query}${query ? '&' : '?'}keep_admin_token=true` : query,
+}

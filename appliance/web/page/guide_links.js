@@ -34,6 +34,7 @@ const guidesByCall = Object.entries({
   'POST /v1/cluster/meet': ['meet'],
   'POST /v1/volumes/{name}/force': ['force'],
   'POST /v1/volumes/{name}/withdraw': ['withdraw'],
+  'POST /v1/catalog/sheet': ['catalog-sheet'],
   'POST /v1/encryption/sheet': ['encrypt-disks', 'disk-sheet', 'new-disk-key'],
   'POST /v1/standby/invite': ['standby-invite'],
   'POST /v1/standby/pair': ['standby-pair'],

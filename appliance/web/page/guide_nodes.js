@@ -11,10 +11,10 @@ import { saveChoicesWhenDone, opens, saveChoices } from './guide_links.js'
 import { nodeBadge } from './guide_add_disk.js'
 import { homeStep } from './home_addresses.js'
 import { bulkAction } from './bulk_action.js'
-import { consentTo, lastCopiesNote, planOf, sentences } from './evacuation_plan.js'
+import { adminTokenChoice, consentTo, lastCopiesNote, planOf, sentences } from './evacuation_plan.js'
 
 /** @import { Guide, Member, Status, Step, Values } from './guide.js' */
-/** @import { Plan } from './evacuation_plan.js' */
+/** @import { adminTokenChoice, Plan } from './evacuation_plan.js' */
 
 /**
  * pickNode is the step in which users choose a node.
@@ -142,8 +142,9 @@ function removeStepBody(n, plan) {
   const effect = want(`/v1/what-if?${new URLSearchParams({ command: 'node-remove', node: n.name })}`), refused = want(path('nodes', n.name, 'removal') + consent.query)?.refused
   return [refused ? note('bad', sentence(refused.message), ' ', sentence(refused.hint)) : effect?.text && note('busy', effect.text),
     plan.stays && h('p', {}, opens('Replace the node instead…', 'replace-node', { node: n.name })),
-    consent.keyed(form({ key: `remove-node-${n.id}`, button: `Remove ${n.name}`, danger: true, fields: [...consent.fields, typed(n.name)],
-      send: () => ({ method: 'DELETE', path: path('nodes', n.name) + consent.query }), cli: (/** @type {Values} */ f) => `pmsapp node remove ${shell(n.name)}${consent.flag(f)}`,
+    consent.keyed(form({ key: `remove-node-${n.id}`, button: `Remove ${n.name}`, danger: true, fields: [...consent.fields, adminTokenChoice.field, typed(n.name)],
+      send: (/** @type {Values} */ f) => ({ method: 'DELETE', path: path('nodes', n.name) + adminTokenChoice.query(consent.query, f) }),
+      cli: (/** @type {Values} */ f) => `pmsapp node remove ${shell(n.name)}${consent.flag(f)}${adminTokenChoice.flag(f)}`,
       done: saveChoicesWhenDone(() => {
         consent.tell()
         return { removed: '1' }

@@ -12,7 +12,7 @@ import { joinTokenForm, pickNode } from './guide_nodes.js'
 import { rejoinOffer } from './pool_join.js'
 import { poolFault } from './status_colors.js'
 import { asTitle, poolOf } from './pool_titles.js'
-import { consentTo, planBlock, planOf } from './evacuation_plan.js'
+import { adminTokenChoice, consentTo, planBlock, planOf } from './evacuation_plan.js'
 
 /** @import { Emptying } from '../api_types.js' */
 /** @import { Choices, Forms, Status, Values } from './guide.js' */
@@ -77,9 +77,9 @@ function replaceNodeForm(_, { node = '', by }) {
   return [h('p', {}, `${by} takes the place of ${node}, which is then removed from the cluster permanently. `,
     want(`/v1/what-if?${new URLSearchParams({ command: 'node-remove', node })}`)?.locks),
   orderForm(planOf(node), {
-    key: `replace-node-${node}-${by}`, button: `Replace ${node}`, danger: true, fields: [typed(node)],
-    path: path('nodes', node, 'replace'), body: () => ({ by, remove: true }),
-    cli: () => `pmsapp node replace ${shell(node)} ${shell(by)}`,
+    key: `replace-node-${node}-${by}`, button: `Replace ${node}`, danger: true, fields: [adminTokenChoice.field, typed(node)],
+    path: path('nodes', node, 'replace'), body: f => ({ by, remove: true, keep_admin_token: f.keep_admin_token || undefined }),
+    cli: f => `pmsapp node replace ${shell(node)} ${shell(by)}${adminTokenChoice.flag(f)}`,
   })]
 }
 

@@ -23,6 +23,7 @@ import { addRepository, scheduleBackups, recoverySheetGuide } from './guide_repo
 import { restoreGuide, restoreAll } from './guide_restore.js'
 import { restoreGuest } from './guide_restore_guest.js'
 import { ransomwareGuide } from './guide_ransomware.js'
+import { catalogSheet } from './catalog_sheet.js'
 import { diskSheet, encryptDisks, newDiskKey } from './encryption.js'
 import { guidesOfPair, standbyGuides } from './standby.js'
 
@@ -32,7 +33,7 @@ const backupGuides = { 'back-up': backUpGuide, restore: restoreGuide, 'restore-g
 /** repositoryGuides has the guides that are opened only from the pages about backups. */
 const repositoryGuides = { 'add-repository': addRepository, sheet: recoverySheetGuide, 'schedule-backups': scheduleBackups }
 /** encryptionGuides has those that are opened from the page about nodes. */
-const encryptionGuides = { 'encrypt-disks': encryptDisks, 'disk-sheet': diskSheet, 'new-disk-key': newDiskKey }
+const encryptionGuides = { 'encrypt-disks': encryptDisks, 'disk-sheet': diskSheet, 'new-disk-key': newDiskKey, 'catalog-sheet': catalogSheet }
 
 /**
  * guidesBySubject has the guides by their subjects, and then by their names in URLs.

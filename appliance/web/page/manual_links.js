@@ -57,6 +57,7 @@ export const sectionsByGuide = new Map(Object.entries({
   'standby-failover': 'STANDBY#failover',
   'standby-failback': 'STANDBY#failback',
   'encrypt-disks': 'ENCRYPTION#switch-it-on',
+  'catalog-sheet': 'BACKUPS#back-up-the-catalog',
   'disk-sheet': 'ENCRYPTION#the-recovery-sheet',
   'new-disk-key': 'ENCRYPTION#a-new-sheet',
 }))

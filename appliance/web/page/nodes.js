@@ -62,7 +62,7 @@ function nodeTable(s) {
 
 const downloads = () => card('Downloads', { icon: 'download' },
   h('p', {}, 'Download the ', h('a', { href: '/v1/catalog', download: 'pmsapp-catalog.backup' }, 'catalog backup'),
-    '. It has the settings of the cluster and the passwords of its hosts, but not the data of volumes. Keep it where nobody else can read it.'),
+    '. It has the settings of the cluster, but not the data of volumes. Its passwords need the recovery sheet.'),
   h('p', {}, 'Download the ', h('a', { href: '/v1/support', download: 'pmsapp-support.zip' }, 'support bundle'), ', with logs and states of all nodes, without passwords.'))
 
 /** @type {(s: Status, n: Node) => {toolbar: any[], menu: any[]}} */

@@ -69,6 +69,7 @@ const removeUser = u => sure(`Remove ${u.name}`, 'The user is logged out at once
   cli: f => `pmsapp user remove ${shell(u.name)}${f.tokens ? ` --${f.tokens.replace('_', '-')}` : ''}`,
   done: a => {
     const says = [a?.tokens?.length && `These API tokens of ${u.name} are still valid: ${and(a.tokens)}. Remove those that nobody needs.`,
+      a?.pairs?.length && `The standby pair with site ${and(a.pairs)}, which ${u.name} has made, goes on. End it unless that site is yours.`,
       a?.was_admin && ['An administrator may know the admin token. To replace it, run this on a node:', h('div', {}, line('pmsapp admin token --new'))],
       a?.no_admin && 'There is no administrator any more. Only the admin token can add one.'].filter(Boolean)
     if (says.length) notice(`${u.name} is removed`, says.flat())

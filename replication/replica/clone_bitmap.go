@@ -31,6 +31,10 @@ type allocationBitmap struct {
 	commit   groupcommit.Group // lets callers share a write of the file
 	badMu    sync.Mutex        // held, also during I/O, by whoever changes the bad-block list
 
+	// abandoned counts the first writes that have failed, and one for those of former processes. abandonedFlushed is a
+	// value that it had before a flush of the data.
+	abandoned, abandonedFlushed atomic.Uint64
+
 	mu      sync.Mutex       // guards the fields below
 	claims  []*chunkClaim    // writes under way to unallocated chunks, in the order in which they came
 	pending allocationChange // what the next write makes durable

@@ -83,6 +83,7 @@ func (r *replica) openAllocation(spec peer.Spec) error {
 	o := &allocationBitmap{f: f, size: spec.Size, words: make([]atomic.Uint64, blocks*blockWords),
 		writes: make([]slotCounters, blocks)}
 	o.commit.Flush = func() error { return r.commitAllocation(nil) }
+	o.abandoned.Store(1)
 	r.allocation = o
 	if n, err := f.Size(); err != nil || n < allocationFileSize(spec.Size) { // a longer file was left by a growth
 		return fmt.Errorf("%w: it has %d bytes, and should have %d (%w)", ErrCorrupt, n, allocationFileSize(spec.Size),

@@ -170,7 +170,8 @@ func (r *replica) prepareAllocation(x *writeBatch) (chunks []chunkRange, err err
 	return chunks, nil
 }
 
-// endCopyOnWrite frees what a write has copied in a round. It reports whether the write needs another round.
+// endCopyOnWrite frees what a write has copied in a round, whose chunks are still claimed. It reports whether the write
+// needs another round.
 func (r *replica) endCopyOnWrite(w *batchedWrite) (isUnfinished bool) {
 	chunks := w.chunks
 	if chunks == nil {
@@ -178,6 +179,10 @@ func (r *replica) endCopyOnWrite(w *batchedWrite) (isUnfinished bool) {
 	}
 	chunks.free()
 	w.chunks = nil
+
+	if w.err != nil {
+		r.allocation.abandoned.Add(1)
+	}
 
 	return w.err == nil && w.c.Kind == peer.Flatten && r.advanceFlatten(w, chunks)
 }

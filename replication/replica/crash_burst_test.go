@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"iter"
 	"slices"
 	"testing"
 
@@ -85,15 +86,30 @@ func (m *machine) afterBurst(calls []*peer.Call, mayFail bool) error {
 	return nil
 }
 
-func (m *machine) planBurst(v *volume) (writes []*burstWrite) {
-	durable := m.seq
-	for range 1 + m.rnd.Intn(8) {
-		to := m.vols[m.rnd.Intn(len(m.vols))]
-		if to.exists != yes || m.rnd.Chance(0.5) {
-			to = v
-		}
+// scatteredWrites returns some writes, most of them to v.
+func (m *machine) scatteredWrites(v *volume) iter.Seq[*burstWrite] {
+	return func(yield func(*burstWrite) bool) {
+		for range 1 + m.rnd.Intn(8) {
+			to := m.vols[m.rnd.Intn(len(m.vols))]
+			if to.exists != yes || m.rnd.Chance(0.5) {
+				to = v
+			}
 
-		w := m.planWrite(to)
+			if !yield(m.planWrite(to)) {
+				return
+			}
+		}
+	}
+}
+
+func (m *machine) planBurst(v *volume) (writes []*burstWrite) {
+	propose := m.proposeBurst
+	if propose == nil {
+		propose = m.scatteredWrites
+	}
+
+	durable := m.seq
+	for w := range propose(v) {
 		if slices.ContainsFunc(writes, w.sharesBlockWith) {
 			continue
 		}
@@ -105,7 +121,7 @@ func (m *machine) planBurst(v *volume) (writes []*burstWrite) {
 
 		first, end := w.sectors()
 		for i := first; i < end; i++ {
-			to.maybe[i] = append(to.maybe[i], w.value)
+			w.v.maybe[i] = append(w.v.maybe[i], w.value)
 		}
 		writes = append(writes, w)
 	}
@@ -125,9 +141,14 @@ func (m *machine) planWrite(v *volume) *burstWrite {
 	}
 	off := shape.alignment * int64(m.rnd.Intn(int((end-shape.length)/shape.alignment)+1))
 
+	return m.writeOf(v, off, shape.length)
+}
+
+// writeOf returns a write to a range. Some are volatile, and some are Zero commands.
+func (m *machine) writeOf(v *volume, off, length int64) *burstWrite {
 	m.seq++
 	w := &burstWrite{v: v, value: uint64(m.seq)}
-	w.Command = write(v.spec.Volume, off, make([]byte, shape.length), m.seq)
+	w.Command = write(v.spec.Volume, off, make([]byte, length), m.seq)
 	w.Volatile = m.rnd.Chance(0.15)
 	for sector := range slices.Chunk(w.Data, 512) {
 		binary.BigEndian.PutUint64(sector, w.value)

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"maps"
 	"math"
@@ -45,6 +46,8 @@ type machine struct {
 	upgradesAt    int         // the life from which on blocks get hashes, and a checksum log
 	// opened is called when the pools are open and no leader has a session yet. Tests plant bugs with it.
 	opened func(*Store)
+	// proposeBurst returns the writes of a burst, which may overlap. If it is nil, they are scattered.
+	proposeBurst func(*volume) iter.Seq[*burstWrite]
 	// clones is set if the volumes are clones (clone_crash_test.go).
 	clones *cloneParent
 }
@@ -69,6 +72,8 @@ type volume struct {
 	birth  ids.ID          // the replica's Birth, a random id; zero: it is not known
 	absent fate            // whether the replica has recorded another one as absent
 	missed map[uint32]bool // at least these regions are recorded as missed by it
+
+	streamEnds [3]int64 // where its streams go on
 }
 
 // larger notes that the volume has another size.
@@ -143,7 +148,7 @@ func (m *machine) call(c peer.Command) peer.Response {
 	return call.Response
 }
 
-// awaitMaintenance waits for the work that undo logs do in the background, so that the test has the disk to itself.
+// awaitMaintenance waits for the background work of streams and undo logs, so that the test has the disk to itself.
 func (m *machine) awaitMaintenance() {
 	if m.node == nil {
 		return
@@ -151,6 +156,8 @@ func (m *machine) awaitMaintenance() {
 
 	for _, p := range m.node.poolList() {
 		for _, r := range p.replicasAndRetained(ids.Volume{}) {
+			r.awaitAhead()
+
 			maintainer := &r.snapshots.maintainer
 			maintainer.mu.Lock()
 			isRunning := maintainer.running
@@ -345,6 +352,7 @@ func (m *machine) work() error {
 	}
 	v := m.vols[m.rnd.Intn(len(m.vols))]
 	if v.exists != yes {
+		v.spec.Pool = m.pool
 		return m.made(v, peer.Create)
 	}
 	if m.burstChance > 0 && m.rnd.Chance(m.burstChance) {

@@ -6,7 +6,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ioloop"
 	"github.com/pmsapp/pmsapp/replication/replica/checksum"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
-	"github.com/pmsapp/pmsapp/replication/undo"
 )
 
 // beginWrite begins a write on the fast path. That is only possible if it has no prerequisites. Writes to a replica
@@ -22,12 +21,13 @@ func (k *fastCommand) beginWrite() fastRoute {
 	if isReady {
 		r.beginWrite(c)
 	}
+	isWindowDue := r.ahead.streams.EndBatch()
 	r.mu.Unlock()
 	if !isReady {
 		return byWorker
 	}
-	if logs := r.snapshots.logs.Load(); logs != nil {
-		logs.AheadRange(undo.Range{Off: c.Off, Len: c.Len}) // It has to see all writes, to recognise streams.
+	if isWindowDue {
+		r.startAhead(k.job)
 	}
 	r.cache.BeginWrite(r.number, c.Off, c.Len)
 	k.at.Touch()

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -44,6 +45,9 @@ type memDisk struct {
 	order       *seededOrder
 	window      *groupcommit.Window // counts as fast, unless flushSlowly was called
 	writesZeros bool                // a device on this disk has no command for zeroing
+	used        atomic.Int64        // how many of its 1 << 40 bytes are reported as used
+	// beforeWrite is called before a write reaches a file, and may block.
+	beforeWrite atomic.Pointer[func(path string, b []byte, off int64)]
 }
 
 // OpenDevicePool implements vfs.Disk. If the path is a directory, its files are on this disk. If it is a file, it is
@@ -83,7 +87,9 @@ type blindDisk struct{ *vfs.BlockDisk }
 
 func (blindDisk) FailedFlushes() uint64 { return 0 }
 
-func (d *memDisk) Usage(string) (size, free int64, err error) { return 1 << 40, 1 << 40, nil }
+func (d *memDisk) Usage(string) (size, free int64, err error) {
+	return 1 << 40, 1<<40 - d.used.Load(), nil
+}
 
 func (d *memDisk) AllocatedBytes(string) (int64, error) { return 0, nil }
 
@@ -434,6 +440,9 @@ func (f *memFile) WriteAt(b []byte, off int64) error {
 	if f.d.full && !f.n.owned {
 		return syscall.ENOSPC
 	}
+	if hook := f.d.beforeWrite.Load(); hook != nil {
+		(*hook)(f.path, b, off)
+	}
 
 	f.awaitTurn()
 	return f.in(off, int64(len(b)), true, func() {
@@ -442,7 +451,8 @@ func (f *memFile) WriteAt(b []byte, off int64) error {
 	})
 }
 
-func (f *memFile) SupportsBatch() bool { return true }
+func (f *memFile) SupportsBatch() bool       { return true }
+func (f *memFile) JournalsAllocations() bool { return true }
 
 // DoBatch implements vfs.BatchFile. It begins with a random part of the list, since a real disk may write in any order.
 func (f *memFile) DoBatch(_ *vfs.AIOQueues, list []vfs.IO) {

@@ -52,7 +52,7 @@ func (r *replica) poison(c *peer.Call) error {
 		}
 	}
 
-	return r.writeAlone(c)
+	return r.writeAlone(job{c: c})
 }
 
 // takeFromSource makes a clone store the block at off itself, because only then does the block have a checksum here.
@@ -71,7 +71,7 @@ func (r *replica) takeFromSource(poison *peer.Call, off int64) error {
 		clear(write.Data)
 	}
 
-	return r.writeAlone(&write)
+	return r.writeAlone(job{c: &write})
 }
 
 // poisonBlocks is the step of a batch in which a peer.Poison takes effect. No byte changes.

@@ -93,14 +93,14 @@ func (r *replica) executeOnce(c *peer.Call, s *Session) error {
 		return diskError("looking for data", err)
 	case peer.AllocatedExtents:
 		if c.Strict {
-			if err := r.allocateHoles(c.Off, c.Off+c.Len); err != nil {
+			if err := r.allocateHoles([]block.Extent{{Off: c.Off, Len: c.Len}}, r.dataExtents, nil); err != nil {
 				return err
 			}
 		}
 		c.Extents = r.allocatedExtents(c.Off, c.Off+c.Len, c.MaxExtents, c.Strict)
 		return nil
 	case peer.Write, peer.Zero:
-		return r.writeAlone(c)
+		return r.writeAlone(job{s: s, c: c})
 	case peer.Poison:
 		return r.poison(c)
 	case peer.Reserve:
@@ -166,6 +166,8 @@ func (r *replica) beginWrite(c *peer.Call) {
 	r.intents.NoteWritten(c.Off, c.Len, r.spec.Region)
 	r.intents.Begin(first, last, c.Seq, c.Durable)
 	r.isWriteThrough = !c.OfMemoryVolume
+	r.ahead.addWrite(c)
+	r.noteStreamWrite(c)
 	if c.Volatile {
 		r.volatile = true
 		r.volatileTotal++
@@ -179,6 +181,7 @@ func (r *replica) beginWrite(c *peer.Call) {
 // endWrite notes that a write has ended, whether or not it has failed. The caller holds mu.
 func (r *replica) endWrite(c *peer.Call) {
 	r.intents.End(r.regions(c))
+	r.ahead.removeWrite(c)
 	if c.Volatile {
 		r.volatileInFlight--
 	}

@@ -33,6 +33,15 @@ func (r *replica) dataExtents(off, end, grain, most int64) ([]peer.Extent, error
 	return out.list, r.sums.EachLostBlock(at, end, out.add)
 }
 
+// dataByChecksums returns the whole blocks of a range whose checksums show that they are not zeros. It is finer than
+// the units of a block device, but misses data whose checksum is unknown.
+func (r *replica) dataByChecksums(x peer.Extent) ([]peer.Extent, error) {
+	out := newExtentList(x.End(), 0, 0)
+	err := r.sums.EachLostBlock(x.Off, x.End(), out.add)
+
+	return out.list, err
+}
+
 // maxProbedRange is the longest range, in bytes, whose holes are found block by block.
 const maxProbedRange = 1 << 20
 

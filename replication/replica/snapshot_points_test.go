@@ -71,6 +71,7 @@ func (p withSnapshots) logs() []string {
 // settled waits until the undo logs have nothing left to do in the background.
 func (p withSnapshots) settled() {
 	for _, r := range p.node.pools[0].replicasAndRetained(ids.Volume{}) {
+		r.awaitAhead()
 		r.snapshots.maintainer.tasks.Wait()
 	}
 }

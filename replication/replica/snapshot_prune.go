@@ -25,6 +25,8 @@ const (
 // prune carries out peer.Prune.
 func (r *replica) prune(l *undo.Logs, c *peer.Call, s *Session) error {
 	return r.runInterruptibly(s, func(ctx context.Context) error {
+		r.pauseAhead()
+
 		pruning, err := r.beginPrune(l, c)
 		for attempt := 1; errors.Is(err, undo.ErrBusy) && attempt < idleAttempts && ctx.Err() == nil; attempt++ {
 			time.Sleep(idlePause)

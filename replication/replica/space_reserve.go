@@ -24,9 +24,6 @@ func (r *replica) almostFull() bool {
 	return err == nil && poolspace.InHostReserve(size, free)
 }
 
-// isSpaceScarce reports whether the pool is low on free space, or its free space is unknown.
-func (r *replica) isSpaceScarce() bool { return isScarce(r.disk.Usage(r.dir)) }
-
 // mayReclaim reports whether a snapshot may be deleted for a write that has failed with ErrNoSpace. With enough nominal
 // space the write has failed for another reason, such as a full layer below, or the file system's limit on file sizes.
 func (r *replica) mayReclaim() bool { return isScarce(r.nominalUsage()) }

@@ -13,6 +13,9 @@ type prerequisites struct {
 	// sequence says that its bits are durable, but not with its Seq. That has to be durable before the response
 	// (invariant 14).
 	sequence bool
+
+	// zeroClaim says that zeros are being written ahead to its range. They must have completed before it goes on.
+	zeroClaim bool
 }
 
 // prerequisitesOf is the only function that decides what must be durable before a write. The caller holds the use lock
@@ -31,6 +34,7 @@ func (r *replica) prerequisitesOf(c *peer.Call) (p prerequisites) {
 	p.oldBytes = c.Kind != peer.Flatten && !c.Repair && !r.isOldSaved(c)
 	p.chunks = r.readsSource(c)
 	p.logRemoval = c.Volatile && r.sums.HasLog()
+	p.zeroClaim = r.ahead.zeroing.covers(c)
 
 	return p
 }
@@ -42,7 +46,7 @@ func (r *replica) readsSource(c *peer.Call) bool {
 
 func (p prerequisites) union(o prerequisites) prerequisites {
 	return prerequisites{p.intentBits || o.intentBits, p.oldBytes || o.oldBytes, p.chunks || o.chunks,
-		p.logRemoval || o.logRemoval, p.sequence || o.sequence}
+		p.logRemoval || o.logRemoval, p.sequence || o.sequence, p.zeroClaim || o.zeroClaim}
 }
 
 func (p prerequisites) needsFirstFlush() bool { return p.intentBits || p.oldBytes || p.chunks }

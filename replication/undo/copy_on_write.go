@@ -24,7 +24,7 @@ type claim struct {
 	data   []byte         // the old bytes of all chunks that are not zeros, one after the other
 	result chan runResult // receives the outcome of the run that has written the claim
 	done   chan struct{}
-	ahead  bool // the claim includes chunks that no write needs yet (SaveAhead)
+	ahead  bool // no write needs its chunks yet (SaveAhead)
 }
 
 func newClaim() *claim { return &claim{result: make(chan runResult, 1), done: make(chan struct{})} }
@@ -51,6 +51,11 @@ func (l *Logs) Save(list ...Range) error {
 		l.RecoverSaved(list...)
 	}
 
+	return inClaims(list, l.save)
+}
+
+// inClaims divides ranges into parts of at most maxClaimChunks chunks, and calls save for each until it fails.
+func inClaims(list []Range, save func([]Range) error) error {
 	part, chunks := make([]Range, 0, len(list)), int64(0)
 	for _, r := range list {
 		for off, end := r.Off, r.Off+r.Len; off < end; {
@@ -60,13 +65,13 @@ func (l *Logs) Save(list ...Range) error {
 			if chunks < maxClaimChunks {
 				continue
 			}
-			if err := l.save(part); err != nil {
+			if err := save(part); err != nil {
 				return err
 			}
 			part, chunks = part[:0], 0
 		}
 	}
-	return l.save(part)
+	return save(part)
 }
 
 // BeginRepair must be called before live bytes are repaired, and the function that it returns (end) must be called
@@ -145,9 +150,18 @@ func (l *Logs) readOld(k *claim) error {
 	defer l.repairMu.RUnlock()
 	aways := sourceOutagesOf(l.opt.Live)
 	slices.SortFunc(k.list, func(a, b entry) int { return cmp.Compare(a.chunk, b.chunk) })
-	k.data = block.Get(len(k.list) * Chunk)
+
+	live, toRead := cmp.Or(l.opt.LiveToSave, l.opt.Live), k.list
+	if k.ahead {
+		toRead = skipHoles(live, k.list)
+	}
+	if len(toRead) == 0 {
+		return nil
+	}
+
+	k.data = block.Get(len(toRead) * Chunk)
 	var parts []Part // each part consists of adjacent chunks
-	for i, e := range k.list {
+	for i, e := range toRead {
 		if i == 0 || e.chunk != k.list[i-1].chunk+1 {
 			parts = append(parts, Part{Off: int64(e.chunk) * Chunk, Data: k.data[i*Chunk : i*Chunk]})
 		}
@@ -155,7 +169,7 @@ func (l *Logs) readOld(k *claim) error {
 		x.Data = x.Data[:len(x.Data)+Chunk]
 	}
 	at, n := 0, 0
-	all := readParts(cmp.Or(l.opt.LiveToSave, l.opt.Live), parts)
+	all := readParts(live, parts)
 	isBad := func(bad []bool) bool { return slices.Contains(bad, true) }
 	if slices.ContainsFunc(all, isBad) && (k.ahead || sourceOutagesOf(l.opt.Live) != aways) {
 		err := ErrSourceUnavailable

@@ -54,6 +54,12 @@ type ManyReader interface {
 	ReadMany(list []Part) bool
 }
 
+// Sparse may be implemented by a Live that knows where its holes are.
+type Sparse interface {
+	// DataIn returns the parts of a range that may have data, in ascending order. All other bytes read as zeros.
+	DataIn(r Range) ([]Range, error)
+}
+
 // ManyWriter may be implemented by a File that can write several parts at once.
 type ManyWriter interface {
 	// WriteMany calls WriteAt for each part, in any order, and sets its Err. If it returns false, it cannot do that,

@@ -133,7 +133,7 @@ func TestLastChunkOfTheLargestReplicaIsLikeAnyOther(t *testing.T) {
 		},
 		"saving ahead": func(b *largestBench) {
 			id := b.snapshot()
-			b.must(b.l.SaveAhead(lastChunk, Range{Off: lastChunk.Off - Chunk, Len: Chunk}))
+			b.must(b.l.SaveAhead(Range{Off: lastChunk.Off - Chunk, Len: 2 * Chunk}))
 			b.replica.last = chunkOf(3)
 			b.expectLast(id, 2)
 		},

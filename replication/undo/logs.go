@@ -77,7 +77,7 @@ type Logs struct {
 	// isRollingBack is set between the prunings of a rollback in place: see PruneRequest.HasMoreRounds.
 	isRollingBack atomic.Bool
 
-	streams streamDetector // detects sequential writes since the last snapshot point: see AheadRange
+	hasAheadFailed atomic.Bool // SaveAhead has failed since the last snapshot point
 
 	// The locks, in the order in which they must be taken. All except mu are held during I/O.
 	maintenanceMu preemptibleLock // held to change complete logs or the names of files; guards freed
@@ -182,7 +182,7 @@ func (l *Logs) begin(id ids.ID, isVerified bool) error {
 	l.addNewest(startPoint{from: id, isVerified: isVerified, size: l.opt.Live.Size()})
 	l.saved.Store(newChunkSet(l.newest.point.size))
 	l.isRollingBack.Store(false)
-	l.streams.reset()
+	l.hasAheadFailed.Store(false)
 	l.begun = time.Now()
 	return nil
 }

@@ -1,72 +1,68 @@
 package undo
 
 import (
+	"bytes"
 	"testing"
 
-	"github.com/pmsapp/pmsapp/internal/sim"
+	"github.com/pmsapp/pmsapp/internal/block"
 )
 
-// keepForHost saves old bytes as a replica does for a host. It reports whether the write had to wait for that.
-func (b bench) keepForHost(r Range) (waited bool) {
-	b.Helper()
-	ahead := b.l.AheadRange(r)
-	if b.l.IsSaved(r.Off, r.Len) {
-		return false
-	}
-	b.must(b.l.SaveAhead(ahead, r))
-	if !b.l.IsSaved(r.Off, r.Len) {
-		b.Fatalf("%v is not saved", r)
-	}
-	return true
+// sparseLive is a replica that knows its holes, and counts the bytes that are read.
+type sparseLive struct {
+	Live
+	data []Range
+	read int
 }
 
-// TestAhead: a writer that goes along the volume in short steps waits for few flushes. For other writers, nothing is
-// saved that they do not overwrite.
-func TestAhead(t *testing.T) {
-	const all = 200
-	rnd := sim.NewRand(1)
-	for _, c := range []struct {
-		name             string
-		writes           int64
-		next             func(i int64) Range
-		waits, mostExtra int
-	}{
-		{"a log", 400, func(i int64) Range { return Range{Off: i * blockSize, Len: blockSize} },
-			8 + 6, saveAheadChunks},
-		{"up to the end", 12, func(i int64) Range { return Range{Off: (all - 12 + i) * Chunk, Len: Chunk} }, 8 + 1, 0},
-		{"a log, and then long steps", 19,
-			func(i int64) Range { return Range{Off: max(i, 16*i-120) * Chunk, Len: Chunk} },
-			19, saveAheadChunks},
-		{"long writes", 25, func(i int64) Range { return Range{Off: i * saveAheadMaxWrite, Len: saveAheadMaxWrite} },
-			25, 0},
-		{"scattered", 60, func(int64) Range { return Range{Off: int64(rnd.Intn(all)) * Chunk, Len: blockSize} }, 60, 0},
-	} {
-		b := newBench(t)
-		b.d.live.Grow(all * Chunk)
-		b.snap()
-		waits, extra, written := 0, 0, map[int64]bool{}
-		for i := range c.writes {
-			r := c.next(i)
-			if b.keepForHost(r) {
-				waits++
-			}
-			for p := r.Off / Chunk; p*Chunk < r.Off+r.Len; p++ {
-				written[p] = true
-			}
-		}
-		for p := range int64(all + saveAheadChunks) {
-			if b.l.IsSaved(p*Chunk, Chunk) && !written[p] {
-				extra++
-			}
-		}
-		if waits > c.waits || extra > c.mostExtra {
-			t.Errorf("%s: %d writes have waited, and %d pieces were saved in vain", c.name, waits, extra)
-		}
+func (v *sparseLive) DataIn(r Range) ([]Range, error) {
+	return block.Intersect(v.data, []Range{r}), nil
+}
+
+func (v *sparseLive) ReadAt(b []byte, off int64) error {
+	v.read += len(b)
+
+	return v.Live.ReadAt(b, off)
+}
+
+func TestHolesAreSavedAheadWithoutReadsOrSlots(t *testing.T) {
+	const size, data = 600 * Chunk, 300 * Chunk
+
+	b := newBench(t)
+	b.d.live.Grow(size)
+	b.put(5, data/Chunk)
+	id := b.snap()
+
+	want := make([]byte, size)
+	b.must(b.live.ReadAt(want, 0))
+
+	live := &sparseLive{Live: b.l.opt.Live, data: []Range{{Len: liveSize}, {Off: data, Len: Chunk}}}
+	b.l.opt.LiveToSave = live
+	window := Range{Off: 50 * Chunk, Len: size - 50*Chunk}
+	b.must(b.l.SaveAhead(window))
+
+	if !b.l.IsSaved(window.Off, window.Len) || live.read != Chunk {
+		t.Errorf("got %d bytes read, want the whole window saved by a read of one chunk", live.read)
+	}
+	if capacity := b.l.tail.capacity.Load(); capacity > 100 {
+		t.Errorf("got a capacity of %d chunks, want little more than the sectors of the entries", capacity)
+	}
+
+	b.put(6, 60, data/Chunk, 599)
+	b.again()
+
+	s, err := b.l.Snapshot(id)
+	b.must(err)
+	defer s.Close()
+
+	got := make([]byte, size)
+	b.must(s.ReadAt(got, 0))
+	if !bytes.Equal(got, want) {
+		t.Error("the snapshot has changed, want its former bytes")
 	}
 }
 
-// TestAheadFails: if the chunks ahead cannot be saved, the write goes on and the snapshot stays whole. The next attempt
-// is made after the next snapshot point.
+// TestAheadFails: if the chunks ahead cannot be saved, the snapshot stays whole. The next attempt is made after the
+// next snapshot point.
 func TestAheadFails(t *testing.T) {
 	for name, fault := range map[string]func(*memDisk){
 		"a block cannot be read": func(d *memDisk) {
@@ -77,36 +73,43 @@ func TestAheadFails(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t)
 			id := b.snap()
-			b.keepForHost(Range{Off: 0, Len: 8 * Chunk})
+			b.must(b.l.Save(Range{Off: 0, Len: 9 * Chunk}))
+			window := Range{Off: 9 * Chunk, Len: liveSize - 9*Chunk}
+
 			fault(b.d)
-			b.keepForHost(Range{Off: 8 * Chunk, Len: blockSize})
-			next := Range{Off: 9 * Chunk, Len: blockSize}
-			if b.l.IsSaved(next.Off, next.Len) || b.l.AheadRange(next).Len > 0 {
-				t.Error("pieces were saved ahead, or will be")
+			if b.l.SaveAhead(window) == nil {
+				t.Error("saving ahead has succeeded, want an error")
 			}
+
 			b.d.sick, b.d.full = "", false
+			b.must(b.l.SaveAhead(window))
+			if b.l.IsSaved(window.Off, Chunk) {
+				t.Error("chunks were saved ahead, want none before the next point")
+			}
+
 			s, err := b.l.Snapshot(id)
 			b.must(err)
 			b.must(s.ReadAt(make([]byte, liveSize), 0))
 			s.Close()
 
 			b.snap()
-			b.keepForHost(Range{Off: 0, Len: 8 * Chunk})
-			b.keepForHost(Range{Off: 8 * Chunk, Len: blockSize})
-			if !b.l.IsSaved(0, liveSize) {
-				t.Error("nothing is saved ahead after the next cut")
+			b.must(b.l.SaveAhead(window))
+			if !b.l.IsSaved(window.Off, window.Len) {
+				t.Error("nothing is saved ahead after the next point, want the whole window")
 			}
 			b.must(b.checkAll())
 		})
 	}
 }
 
-// TestCrashPointsAhead is like TestCrashPoints, but each write saves some other chunks as well.
+// TestCrashPointsAhead is like TestCrashPoints, but some other chunks are saved before each write.
 func TestCrashPointsAhead(t *testing.T) {
 	for first := 1; first <= 80; first += 3 {
 		if err := survive(uint64(first)*19, first, func(m *machine) {
 			m.keep = func(list ...Range) error {
-				return m.l.SaveAhead(Range{Off: int64(m.rnd.Intn(20)) * Chunk, Len: 4 * Chunk}, list...)
+				_ = m.l.SaveAhead(Range{Off: int64(m.rnd.Intn(20)) * Chunk, Len: 4 * Chunk}) // As in a replica.
+
+				return m.l.Save(list...)
 			}
 		}); err != nil {
 			t.Fatal(err)

@@ -53,7 +53,8 @@ func (l *Logs) writeRun(run []*claim) (broken bool, err error) {
 			return false, fmt.Errorf("undo: beginning a log: %w", err)
 		}
 	}
-	if err := l.ensureCapacity(t, t.capacityNeeded(uint32(len(list)))); err != nil { // nothing was written yet
+	length := capacityOf(run)
+	if err := l.ensureCapacity(t, t.capacityForRun(uint32(len(list)), length)); err != nil { // nothing was written yet
 		if c.number == 0 {
 			l.returnUnused(t)
 		}
@@ -80,7 +81,7 @@ func (l *Logs) writeRun(run []*claim) (broken bool, err error) {
 			c.index[list[i].chunk] = positionOf(&list[i], at[i])
 		}
 	}
-	l.runLength = (3*l.runLength + uint32(len(list))) / 4
+	l.runLength = (3*l.runLength + length) / 4
 	l.isDiskQuick = l.isDiskQuick || isQuick
 	if capacity := t.capacityWanted(); capacity > max(l.capacityWanted, min(l.opt.firstCapacity,
 		t.header.geo.chunks())) {

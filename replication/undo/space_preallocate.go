@@ -30,9 +30,29 @@ func (t *tail) steps() uint32 { return t.capacity.Load() / t.header.geo.chunks()
 // capacityNeeded returns the capacity that the file must have before n more entries are written. Each entry takes one
 // sector at most. The result includes the space for the table that the log gets later, so that a full pool cannot
 // prevent the table. After the first step it is a number of whole steps.
-func (t *tail) capacityNeeded(n uint32) uint32 {
+func (t *tail) capacityNeeded(n uint32) uint32 { return t.capacityForRun(n, n) }
+
+// capacityOf returns how much capacity a run takes at most. Saving ahead has long lists of holes, which take no slots
+// and share their sectors.
+func capacityOf(run []*claim) (n uint32) {
+	for _, k := range run {
+		most := (len(k.list) + perSector - 1) / perSector
+		for i := range k.list {
+			if k.list[i].slot != slotZeros || !k.ahead {
+				most++
+			}
+		}
+
+		n += uint32(min(most, len(k.list)))
+	}
+
+	return n
+}
+
+// capacityForRun is capacityNeeded for a run of some entries that takes at most n of the capacity.
+func (t *tail) capacityForRun(entries, n uint32) uint32 {
 	g := t.header.geo
-	n = max(1, n+uint32(chunksFor(leavesOf(int64(t.records+n))*blockSize)))
+	n = max(1, n+uint32(chunksFor(leavesOf(int64(t.records+entries))*blockSize)))
 	if used := max(t.chunk, t.sector); t.step == 0 && used+n <= g.chunks() {
 		return used + n
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/replica/stream"
 	"github.com/pmsapp/pmsapp/replication/undo"
 	"github.com/pmsapp/pmsapp/systemtest/rig/powerdisk"
 )
@@ -23,6 +24,10 @@ func replay(steps []powerdisk.Step, saveAhead bool) (c counts, err error) {
 	if err := logs.Begin(ids.New()); err != nil {
 		return c, err
 	}
+
+	var streams stream.Detector
+	streams.Reset(undo.Chunk)
+
 	written, delayed := 0, 0 // each is 1 if that has happened since the last flush
 	for _, s := range steps {
 		if s.Op == powerdisk.Flush {
@@ -33,12 +38,18 @@ func replay(steps []powerdisk.Step, saveAhead bool) (c counts, err error) {
 		if written = 1; !logs.IsSaved(s.Off, s.Len) {
 			delayed = 1
 		}
-		write, ahead := undo.Range{Off: s.Off, Len: s.Len}, undo.Range{}
-		if saveAhead {
-			ahead = logs.AheadRange(write)
-		}
-		if err := logs.SaveAhead(ahead, write); err != nil {
+		if err := logs.Save(undo.Range{Off: s.Off, Len: s.Len}); err != nil {
 			return c, err
+		}
+
+		if saveAhead {
+			streams.Note(s.Off, s.Len, true)
+			streams.EndBatch()
+		}
+		for _, w := range streams.TakeDue(nil) {
+			if err := logs.SaveAhead(undo.Range{Off: w.Off, Len: min(w.End(), diskSize) - w.Off}); err != nil {
+				return c, err
+			}
 		}
 	}
 	for off := int64(0); off < diskSize; off += undo.Chunk {

@@ -9,9 +9,11 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/sim"
 	"github.com/pmsapp/pmsapp/replication/peer"
+	"github.com/pmsapp/pmsapp/replication/replica/groupcommit"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 )
 
@@ -24,6 +26,8 @@ type disk struct {
 	rand  *sim.Rand            // decides what a power cut keeps
 	files map[string]*sim.File // by path; nil for a directory
 	bad   []sector             // those whose reads fail until they are written
+
+	window *groupcommit.Window // says whether it counts as slow
 }
 
 // sector is a sector of a file.
@@ -32,9 +36,19 @@ type sector struct {
 	off  int64
 }
 
+// newDisk returns an empty disk. Half of all disks count as slow, although their flushes take no time.
 func newDisk(seed uint64) *disk {
-	return &disk{rand: sim.NewRand(seed), files: map[string]*sim.File{stateDir: nil, poolDir: nil}}
+	d := &disk{rand: sim.NewRand(seed), files: map[string]*sim.File{stateDir: nil, poolDir: nil},
+		window: groupcommit.NewWindow(func(time.Duration) {})}
+
+	for seed%2 == 0 && !d.window.IsSlow() {
+		d.window.NoteFlush(groupcommit.SlowFlush)
+	}
+
+	return d
 }
+
+func (d *disk) Window() *groupcommit.Window { return d.window }
 
 // read returns the bytes of a file. The length -1 stands for all of them.
 func (d *disk) read(name string, off, n int64) []byte {
@@ -320,5 +334,6 @@ func (f *file) Size() (size int64, err error) {
 func (f *file) Zero(off, n int64) error    { return f.change(off, n, func() { f.data.Zero(off, n) }) }
 func (f *file) Flush() error               { return f.step(0, 0, func() { f.data.Flush().Done() }) }
 func (f *file) Reserve(off, n int64) error { return f.in(off, n, func() {}) }
+func (f *file) JournalsAllocations() bool  { return true }
 func (f *file) Lock() error                { return nil }
 func (f *file) Close() error               { return nil }

@@ -249,6 +249,10 @@ func (l *link) Submit(c *peer.Call) {
 	sent := &peer.Call{Command: c.Command}
 
 	sent.Done = func(*peer.Call) {
+		if c.Kind == peer.BeginSnapshot && sent.Err == nil && !l.isCut() {
+			s.oracle.notePoint(l.to.node.id)
+		}
+
 		time.AfterFunc(s.delay(), func() {
 			c.Response = sent.Response
 			if l.isCut() {
@@ -272,6 +276,7 @@ func (l *link) Submit(c *peer.Call) {
 
 		if c.Kind.ChangesData() && !c.Repair {
 			s.oracle.noteWriteTo(l.to.node.id, c.Off, c.Len)
+			s.oracle.noteWindow(l.to.node.id, c.Off)
 		}
 
 		l.Session.Submit(sent)

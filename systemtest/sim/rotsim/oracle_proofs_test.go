@@ -53,10 +53,14 @@ type history struct {
 	alone      ids.Node   // the only member, or zero
 	aloneUntil map[ids.Node]time.Time
 	writtenAt  map[ids.Node]*[blocks]time.Time // when a replica last got a write other than a repair
+	// aheadAt has the last time at which a replica may have saved a block ahead, and pointAt that of its last point.
+	aheadAt map[ids.Node][blocks]time.Time
+	pointAt map[ids.Node]time.Time
 }
 
 func newHistory() *history {
-	return &history{aloneUntil: map[ids.Node]time.Time{}, writtenAt: map[ids.Node]*[blocks]time.Time{}}
+	return &history{aloneUntil: map[ids.Node]time.Time{}, writtenAt: map[ids.Node]*[blocks]time.Time{},
+		aheadAt: map[ids.Node][blocks]time.Time{}, pointAt: map[ids.Node]time.Time{}}
 }
 
 func (h *history) noteMembers(members []catalog.Place) {
@@ -89,14 +93,20 @@ func (h *history) noteWriteTo(n ids.Node, off, length int64) {
 	}
 }
 
-// wasWrittenSince tells whether a replica has got a write to the aligned range of a length that has the block b.
+// wasWrittenSince tells whether a replica has got a write to the aligned range of a length that has the block b. A
+// chunk also counts if it may have been saved ahead.
 func (h *history) wasWrittenSince(n ids.Node, b, length int, since time.Time) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
 	count := length / blockSize
+	isLater := func(t time.Time) bool { return t.After(since) }
 
-	return slices.ContainsFunc(h.writtenAt[n][b/count*count:][:count], func(t time.Time) bool { return t.After(since) })
+	if length == chunkSize && isLater(h.aheadAt[n][b]) {
+		return true
+	}
+
+	return slices.ContainsFunc(h.writtenAt[n][b/count*count:][:count], isLater)
 }
 
 // noteFault is called when a disk has corrupted a block.

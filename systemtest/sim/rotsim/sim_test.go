@@ -59,7 +59,7 @@ func TestFixedSeeds(t *testing.T) {
 
 	for _, what := range []string{string(rot), string(badSector), string(formerBytes), string(lostWrite),
 		string(lostChecksum), statProvedCorrupt, statProvedCopy, statUnprovedCopy, statRightErrors,
-		statUnfinishedWrites, statRollbacks, statRollbacksInPlace} {
+		statUnfinishedWrites, statRollbacks, statRollbacksInPlace, statWindows} {
 		if stats[what] == 0 {
 			t.Errorf("expected some %s, got none", what)
 		}

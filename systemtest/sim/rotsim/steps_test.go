@@ -27,6 +27,7 @@ func (s *site) step() {
 		take   func()
 	}{
 		{24, s.writeSomewhere},
+		{4, s.writeStreams},
 		{10, s.readSomewhere},
 		{10, s.corruptBlock},
 		{5, s.loseWrite},

@@ -2,6 +2,7 @@
 // copy, with its write cache off. All use the same file system. One client measures one after the other, and the
 // command prints medians and ratios. The cluster has two LUNs: one with two replicas, one of them at the leader, and
 // one with a single replica, at the leader. Writes are also compared with the disk itself, which gets two copies.
+// Before each case that writes, the LUNs get a new snapshot, as the default schedule gives them each hour.
 // With -uncached it measures reads from the disk instead, and compares them with a plain file.
 // `make bench` runs it. It needs root and the Debian package tgt, and nothing else may run on the machine.
 package main
@@ -37,6 +38,7 @@ var (
 	unencrypted = flag.Bool("plain", false, "also measure -binary without encryption between the replicas")
 	only        = flag.String("case", "", "only the cases whose names have this in them")
 	uncached    = flag.Bool("uncached", false, "measure reads from the disk, beside a plain file with direct I/O")
+	snapshots   = flag.Bool("snapshot", true, "give our LUNs a new snapshot before each case that writes")
 	traced      = flag.Bool("trace", false,
 		"after each case, run it once more on -binary and print its `pmsapp trace`")
 )
@@ -79,6 +81,7 @@ func jobs() []job {
 		{"4k-random-read-qd32", random(false, 32, 1), map[int]float64{2: 3, 1: 1.3}},
 		{"256k-sequential-write-qd8", load.Case{Write: true, Bytes: 256 * k, Depth: 8},
 			map[int]float64{2: 0.85, 1: 1.2}},
+		{newDataCase, load.Case{Write: true, Bytes: 64 * k, Depth: 1}, nil},
 		{"256k-sequential-read-qd8", load.Case{Bytes: 256 * k, Depth: 8}, map[int]float64{2: 1.8, 1: 1.2}},
 		{"4k-random-read-64-sessions-qd32", random(false, 32, manySessions), nil},
 		{"4k-random-write-64-sessions-qd32", random(true, 32, manySessions), nil},
@@ -86,6 +89,12 @@ func jobs() []job {
 }
 
 const manySessions = 64
+
+// newDataCase writes to LUNs of their own, which have emptySize bytes and are not filled. One of ours has no snapshot.
+const (
+	newDataCase = "64k-sequential-new-data-qd1"
+	emptySize   = 100 << 30
+)
 
 // variant is a cluster of ours to measure.
 type variant struct {
@@ -116,8 +125,8 @@ func run(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("tgtd: %w", err)
 		}
-		defer theirs.stop()
-		sides = append(sides, theirs)
+		defer theirs[0].stop()
+		sides = append(sides, theirs...)
 	}
 	bare, err := startFiles(dir, 2)
 	if err != nil {
@@ -172,7 +181,7 @@ func fill(ctx context.Context, sides []*side) error {
 	for i, s := range sides {
 		all.Go(func() {
 			for _, write := range []bool{true, false} {
-				if c := (load.Case{Write: write, Bytes: 1 << 20, Depth: 8}); s.runsCase(c) {
+				if c := (load.Case{Write: write, Bytes: 1 << 20, Depth: 8}); s.runs(job{Case: c}) {
 					if _, err := s.disk.Run(ctx, c, 0); err != nil {
 						errs[i] = fmt.Errorf("%s: %w", s.name, err)
 						return
@@ -188,8 +197,14 @@ func fill(ctx context.Context, sides []*side) error {
 // compare measures a case on all sides in turn, and prints a line for each. The others are compared with the first
 // side.
 func compare(ctx context.Context, j job, sides []*side) error {
-	sides = slices.DeleteFunc(slices.Clone(sides), func(s *side) bool { return !s.runsCase(j.Case) })
+	sides = slices.DeleteFunc(slices.Clone(sides), func(s *side) bool { return !s.runs(j) })
 	for _, s := range sides {
+		if (j.Write || j.Office) && s.snapshot != nil {
+			if err := s.snapshot.Renew(ctx); err != nil {
+				return fmt.Errorf("the snapshot of %s: %w", s.name, err)
+			}
+		}
+
 		// Writes remove blocks from our cache, and not from the page cache. So each side first reads everything again.
 		if !j.Write && !*uncached {
 			if _, err := s.disk.Run(ctx, load.Case{Bytes: 1 << 20, Depth: 8}, 0); err != nil {

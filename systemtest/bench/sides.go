@@ -30,6 +30,9 @@ type side struct {
 	stop      func()
 	trace     []string // the command that traces its LUN; nil if there is none
 	isRawDisk bool     // the side is the disk itself, which has neither sessions nor a cache
+	isEmpty   bool     // its LUN is only for newDataCase
+
+	snapshot *load.HourlySnapshot // nil if its LUN gets none
 }
 
 // disk is what a side is measured by. *load.Disk says what the methods do.
@@ -39,12 +42,30 @@ type disk interface {
 	Close()
 }
 
-// runsCase tells whether the side takes part in a case.
-func (s *side) runsCase(c load.Case) bool {
-	return !s.isRawDisk || (c.Write || *uncached) && c.Sessions <= 1
+// runs tells whether the side takes part in a case.
+func (s *side) runs(j job) bool {
+	if s.isEmpty != (j.name == newDataCase) {
+		return false
+	}
+
+	return !s.isRawDisk || ((j.Write || *uncached) && j.Sessions <= 1)
 }
 
-// startOurs starts a cluster of three nodes and makes a LUN for each number of replicas. One replica is always at the
+// lunKind describes one of the LUNs that a cluster has for each number of replicas.
+type lunKind struct {
+	volume, label        string
+	isEmpty, hasSnapshot bool
+}
+
+func lunKinds() []lunKind {
+	return []lunKind{
+		{volume: "bench", hasSnapshot: *snapshots},
+		{volume: "empty", isEmpty: true, hasSnapshot: *snapshots},
+		{volume: "bare", label: ", no snapshot", isEmpty: true},
+	}
+}
+
+// startOurs starts a cluster of three nodes and makes LUNs for each number of replicas. One replica is always at the
 // leader.
 func startOurs(ctx context.Context, v variant, dir string) (sides []*side, stop func(), err error) {
 	bin, err := filepath.Abs(v.program)
@@ -64,14 +85,7 @@ func startOurs(ctx context.Context, v variant, dir string) (sides []*side, stop 
 		_, err = c.Client().EncryptTraffic(ctx, false)
 	}
 	if err == nil {
-		for n := range strings.SplitSeq(*copies, ",") {
-			var s *side
-			if s, err = makeLUN(ctx, c, n); err != nil {
-				break
-			}
-			s.trace = []string{bin, "trace", "bench" + n, "--config", c.Nodes[0].File}
-			sides = append(sides, s)
-		}
+		sides, err = makeLUNs(ctx, c, bin)
 	}
 	if err != nil {
 		c.Close()
@@ -80,7 +94,23 @@ func startOurs(ctx context.Context, v variant, dir string) (sides []*side, stop 
 	return sides, c.Close, nil
 }
 
-func makeLUN(ctx context.Context, c *local.Cluster, replicas string) (*side, error) {
+func makeLUNs(ctx context.Context, c *local.Cluster, program string) (sides []*side, err error) {
+	for n := range strings.SplitSeq(*copies, ",") {
+		for _, kind := range lunKinds() {
+			s, err := makeLUN(ctx, c, n, kind)
+			if err != nil {
+				return nil, err
+			}
+
+			s.trace = []string{program, "trace", kind.volume + n, "--config", c.Nodes[0].File}
+			sides = append(sides, s)
+		}
+	}
+
+	return sides, nil
+}
+
+func makeLUN(ctx context.Context, c *local.Cluster, replicas string, kind lunKind) (*side, error) {
 	n, err := strconv.Atoi(replicas)
 	if err != nil || n < 1 || n > 2 {
 		return nil, fmt.Errorf("-replicas %s: it is 1, 2, or 2,1", replicas)
@@ -89,20 +119,31 @@ func makeLUN(ctx context.Context, c *local.Cluster, replicas string) (*side, err
 	if err != nil {
 		return nil, err
 	}
-	s := &side{name: fmt.Sprintf("pmsapp, %d replicas", n), copies: n}
+	s := &side{name: fmt.Sprintf("pmsapp, %d replicas", n), copies: n, isEmpty: kind.isEmpty}
 	if n == 1 {
 		s.name = "pmsapp, 1 replica"
 	}
+	s.name += kind.label
+
 	for i, name := range []string{"leader", "follower"}[:n] {
 		s.procs = append(s.procs, measure.Proc{Name: name, PID: c.Nodes[c.Index(on[i])].PID(), Go: true})
 	}
-	s.disk, err = load.New(ctx, c, "bench"+replicas, *size, on[:n])
+
+	volume, bytes := kind.volume+replicas, *size
+	if kind.isEmpty {
+		bytes = emptySize
+	}
+	if kind.hasSnapshot {
+		s.snapshot = &load.HourlySnapshot{Cluster: c, Volume: volume}
+	}
+
+	s.disk, err = load.New(ctx, c, volume, bytes, on[:n])
 	return s, err
 }
 
-// startTgtd starts tgtd with one LUN in a file and with its write cache off, so that it syncs each write before it
-// answers.
-func startTgtd(ctx context.Context, dir string) (*side, error) {
+// startTgtd starts tgtd with two LUNs in files and with its write cache off, so that it syncs each write before it
+// answers. The second one stays empty. The first side stops it.
+func startTgtd(ctx context.Context, dir string) ([]*side, error) {
 	const sockets, name = "/var/run/tgtd", "iqn.2001-04.com.example:tgtd"
 	if err := os.MkdirAll(sockets, 0o755); err != nil {
 		return nil, fmt.Errorf("it needs %s: %w", sockets, err)
@@ -113,13 +154,6 @@ func startTgtd(ctx context.Context, dir string) (*side, error) {
 	}
 	portal, port := l.Addr().String(), l.Addr().(*net.TCPAddr).Port
 	l.Close()
-	image := filepath.Join(dir, "disk")
-	if err := os.WriteFile(image, nil, 0o600); err != nil {
-		return nil, err
-	}
-	if err := os.Truncate(image, *size); err != nil {
-		return nil, err
-	}
 	control := fmt.Sprint(port % 32768)
 	var log bytes.Buffer
 	daemon := exec.Command("tgtd", "-f", "-C", control, "--iscsi", "portal="+portal)
@@ -150,15 +184,25 @@ func startTgtd(ctx context.Context, dir string) (*side, error) {
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
+	addLUN := func(lun string, size int64) error {
+		image := filepath.Join(dir, "disk"+lun)
+
+		return errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, size),
+			admin("--mode", "logicalunit", "--op", "new", "--tid", "1", "--lun", lun, "--backing-store", image),
+			// This is the caching mode page with WCE (write cache enabled) off.
+			admin("--mode", "logicalunit", "--op", "update", "--tid", "1", "--lun", lun, "--params",
+				"mode_page=8:0:18:0x10:0:0xff:0xff:0:0:0xff:0xff:0xff:0xff:0x80:0x14:0:0:0:0:0:0"))
+	}
 	err = errors.Join(err, admin("--mode", "target", "--op", "new", "--tid", "1", "--targetname", name),
-		admin("--mode", "logicalunit", "--op", "new", "--tid", "1", "--lun", "1", "--backing-store", image),
-		// This is the caching mode page with WCE (write cache enabled) off.
-		admin("--mode", "logicalunit", "--op", "update", "--tid", "1", "--lun", "1", "--params",
-			"mode_page=8:0:18:0x10:0:0xff:0xff:0:0:0xff:0xff:0xff:0xff:0x80:0x14:0:0:0:0:0:0"),
+		addLUN("1", *size), addLUN("2", emptySize),
 		admin("--mode", "target", "--op", "bind", "--tid", "1", "--initiator-address", "ALL"))
 	if err != nil {
 		s.stop()
 		return nil, err
 	}
-	return s, nil
+
+	empty := &side{name: s.name, procs: s.procs, isEmpty: true,
+		disk: &load.Disk{Portal: portal, Target: name, LUN: 2, Size: emptySize}}
+
+	return []*side{s, empty}, nil
 }

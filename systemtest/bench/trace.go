@@ -14,7 +14,7 @@ const traceFor = 3 * time.Second
 // trace runs a case once more on each side that can be traced, and prints where the time of its requests goes.
 func trace(ctx context.Context, j job, sides []*side) error {
 	for _, s := range sides {
-		if !*traced || s.trace == nil {
+		if !*traced || s.trace == nil || !s.runs(j) {
 			continue
 		}
 		cmd := exec.CommandContext(ctx, s.trace[0], append(s.trace[1:], "--for", traceFor.String())...)

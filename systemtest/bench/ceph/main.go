@@ -26,6 +26,7 @@ var (
 	parent = flag.String("dir", "", "where the data go; a new directory in the system's temporary one by default")
 	only   = flag.String("case", "", "only the cases whose names have this in them")
 	cached = flag.Bool("ceph-cache", false, "let Ceph keep data in its own cache, as it does by default")
+	hourly = flag.Bool("snapshot", true, "give both sides a new snapshot before each case that writes")
 	flush  = flag.Duration("flush", 0, "give both sides emulated consumer disks whose flushes take so long (root)")
 )
 
@@ -114,16 +115,28 @@ func run(ctx context.Context) error {
 	if err := load.Fill(ctx, *size, theirs.disk.Image, ours.URL()); err != nil {
 		return err
 	}
+	snapshots := &hourlySnapshots{ceph: c, image: "disk", ours: load.HourlySnapshot{Cluster: cluster, Volume: "bench"}}
 	for _, j := range jobs() {
 		if !strings.Contains(j.name, *only) {
 			continue
 		}
+		if j.Write {
+			if err := snapshots.renew(ctx); err != nil {
+				return err
+			}
+		}
+
 		sides := []side{theirs, {"pmsapp", &load.QEMU{Image: ours.URL(), Size: *size}}}
 		if !j.Write {
 			sides = append(sides, side{"pmsapp, lease", &load.QEMU{Image: ours.URL(), Size: *size, Preload: preload}})
 		}
 		if err := compare(ctx, j, sides); err != nil {
 			return fmt.Errorf("%s: %w", j.name, err)
+		}
+	}
+	if strings.Contains(newDataJob.name, *only) {
+		if err := compareNewData(ctx, c, cluster); err != nil {
+			return err
 		}
 	}
 	if strings.Contains(snapshotCase, *only) {

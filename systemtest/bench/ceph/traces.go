@@ -43,7 +43,9 @@ func replayOnCeph(ctx context.Context, name string, c *ceph, disks load.Consumer
 
 	snapshot := func() error { return c.do(ctx, []string{"rbd", "snap", "create", "bench/" + name + "@hourly"}) }
 
-	return trace.Replay(ctx, name, trace.Side{Play: trace.ByQEMU(image), Snapshot: snapshot, Disks: disks})
+	cost, err := trace.Replay(ctx, name, trace.Side{Play: trace.ByQEMU(image), Snapshot: snapshot, Disks: disks})
+
+	return cost.Cost, err
 }
 
 func replayOnLUN(ctx context.Context, name string, c *local.Cluster, disks load.ConsumerDisks) (load.Cost, error) {
@@ -57,5 +59,7 @@ func replayOnLUN(ctx context.Context, name string, c *local.Cluster, disks load.
 		return err
 	}
 
-	return trace.Replay(ctx, name, trace.Side{Play: trace.ByQEMU(lun.URL()), Snapshot: snapshot, Disks: disks})
+	cost, err := trace.Replay(ctx, name, trace.Side{Play: trace.ByQEMU(lun.URL()), Snapshot: snapshot, Disks: disks})
+
+	return cost.Cost, err
 }

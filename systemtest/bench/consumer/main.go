@@ -27,15 +27,21 @@ var (
 // cases each get a site of their own.
 var cases = []struct {
 	name    string
+	pools   poolKind
 	measure func(context.Context, *site) error
 }{
-	{"bursts", countBursts},
-	{"new-data", countNewData},
-	{"quiet-guest", countQuietGuest},
-	{"trace-postgres", countTrace("postgres", 1.3)},
-	{"trace-sqlite", countTrace("sqlite", 1.8)},
-	{"trace-mail", countTrace("mail", 1.45)},
-	{"rates", compareRates},
+	{"bursts", wholeDisks, countBursts},
+	{"new-data", wholeDisks, countNewData},
+	{"streams", wholeDisks, countStreams(deviceStreams)},
+	{"streams-directory", directories, countStreams(directoryStreams)},
+	{"quiet-guest", wholeDisks, countQuietGuest},
+	{"trace-postgres", wholeDisks, countTrace("postgres", 1.3)},
+	{"trace-sqlite", wholeDisks, countTrace("sqlite", 1.8)},
+	{"trace-mail", wholeDisks, countTrace("mail", 1.45)},
+	{"trace-postgres-directory", directories, countYoungTrace("postgres")},
+	{"trace-sqlite-directory", directories, countYoungTrace("sqlite")},
+	{"trace-mail-directory", directories, countYoungTrace("mail")},
+	{"rates", wholeDisks, compareRates},
 }
 
 func main() {
@@ -63,7 +69,7 @@ func run(ctx context.Context) error {
 			continue
 		}
 
-		err := withSite(ctx, *program, func(s *site) error { return c.measure(ctx, s) })
+		err := withSite(ctx, *program, c.pools, func(s *site) error { return c.measure(ctx, s) })
 		if err != nil {
 			return fmt.Errorf("%s: %w", c.name, err)
 		}

@@ -37,7 +37,7 @@ func compareRates(ctx context.Context, s *site) error {
 		return measureRates(ctx, s)
 	}
 
-	return withSite(ctx, *beside, func(other *site) error { return measureRates(ctx, s, other) })
+	return withSite(ctx, *beside, wholeDisks, func(other *site) error { return measureRates(ctx, s, other) })
 }
 
 func newRateSide(ctx context.Context, s *site) (*rateSide, error) {

@@ -12,15 +12,44 @@ import (
 	"github.com/pmsapp/pmsapp/systemtest/bench/load"
 )
 
-// site is two storage nodes with a whole disk each, and a witness.
+// site is two storage nodes with a disk each, and a witness.
 type site struct {
 	cluster *local.Cluster
 	disks   load.ConsumerDisks
 	luns    []*load.Disk
 }
 
+// poolKind says how the nodes use their disks.
+type poolKind int
+
+const (
+	wholeDisks  poolKind = iota
+	directories          // on ext4
+)
+
+// poolPaths returns the path of a pool on each disk.
+func poolPaths(disks load.ConsumerDisks, kind poolKind) (paths []string, err error) {
+	if kind == wholeDisks {
+		return disks.Devices(), nil
+	}
+
+	for _, d := range disks {
+		if err := d.Format(); err != nil {
+			return nil, err
+		}
+
+		path := filepath.Join(d.Mount, "pool")
+		if err := os.Mkdir(path, 0o700); err != nil {
+			return nil, err
+		}
+		paths = append(paths, path)
+	}
+
+	return paths, nil
+}
+
 // withSite runs a function with a new site of a program.
-func withSite(ctx context.Context, program string, use func(*site) error) error {
+func withSite(ctx context.Context, program string, kind poolKind, use func(*site) error) error {
 	program, err := filepath.Abs(program)
 	if err != nil {
 		return err
@@ -39,11 +68,16 @@ func withSite(ctx context.Context, program string, use func(*site) error) error 
 	}
 	defer s.disks.Close()
 
+	pools, err := poolPaths(s.disks, kind)
+	if err != nil {
+		return err
+	}
+
 	s.cluster, err = local.New(local.Config{Binary: program, Dir: filepath.Join(dir, "cluster"), Nodes: 3,
 		Witness: true,
 		Thrifty: true, Log: slog.New(slog.DiscardHandler), Change: func(node int, c *config.Config) {
 			if node < len(s.disks) {
-				c.Pools = []string{s.disks[node].Device()}
+				c.Pools = []string{pools[node]}
 			}
 		}})
 	if err != nil {

@@ -24,17 +24,27 @@ type Side struct {
 	Disks    load.ConsumerDisks // those of the product
 	// SlowDown is called when the volume has its first data. It is nil if the disks are slow already.
 	SlowDown func() error
+	// IsEmpty says that the volume gets no data beforehand. Otherwise all writes that count are overwrites.
+	IsEmpty bool
 }
 
-// Replay replays a trace, and returns the flushes and bytes of one copy, relative to those of the guest.
-func Replay(ctx context.Context, name string, side Side) (load.Cost, error) {
+// Cost is what a replay has cost one copy.
+type Cost struct {
+	load.Cost       // relative to the flushes and bytes of the guest
+	FlushesPerBurst float64
+}
+
+// Replay replays a trace.
+func Replay(ctx context.Context, name string, side Side) (Cost, error) {
 	bursts, err := read(name)
 	if err != nil {
-		return load.Cost{}, err
+		return Cost{}, err
 	}
 	counted := between(bursts, snapshotAt, endAt)
 
-	err = side.Play(ctx, []Burst{{Writes: chunksOf(counted)}})
+	if !side.IsEmpty {
+		err = side.Play(ctx, []Burst{{Writes: chunksOf(counted)}})
+	}
 	if err == nil && side.SlowDown != nil {
 		err = side.SlowDown()
 	}
@@ -45,13 +55,14 @@ func Replay(ctx context.Context, name string, side Side) (load.Cost, error) {
 		err = side.Snapshot()
 	}
 	if err != nil {
-		return load.Cost{}, err
+		return Cost{}, err
 	}
 
 	disk, err := side.Disks.Count(func() error { return side.Play(ctx, counted) })
 	guest := guestCost(counted)
 
-	return load.Cost{Flushes: disk.Flushes / guest.Flushes, Bytes: disk.Bytes / guest.Bytes}, err
+	return Cost{Flushes: disk.Flushes / guest.Flushes, Bytes: disk.Bytes / guest.Bytes,
+		FlushesPerBurst: disk.Flushes / float64(len(counted)-1)}, err
 }
 
 // between returns a part of a trace, with times from the beginning of that part. An empty burst marks its end.

@@ -332,7 +332,8 @@ func (n *node) openAdmin(context.Context) (err error) {
 	n.connectSubjects()
 
 	n.api = api.NewServer(api.ServerConfig{Node: n.admin, Accounts: n.accounts, Bindings: n.registry.Bindings(),
-		Guards: n.admin.Guards(), AdminToken: n.adminDigest, Waits: n.refuseBelowFloor, Log: n.log})
+		Guards: append(n.admin.Guards(), n.registry.Guards()...), AdminToken: n.adminDigest,
+		Waits: n.refuseBelowFloor, Log: n.log})
 	n.api.ConfirmRefusals(n.cluster.VerifyLeader)
 	n.api.AuditTo(n.auditLog)
 	n.api.RecordCalls(n.requests)

@@ -20,6 +20,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/lineage"
+	"github.com/pmsapp/pmsapp/internal/rehearsal"
 )
 
 // Config has the settings of a Cluster.
@@ -286,6 +287,10 @@ func (c *Cluster) wasRemoved(n ids.Node) bool {
 // the catalog's rejection of the command, or ErrNotLeader (nothing was proposed), or ErrUnknown (the command may or may
 // not be committed). If ctx ends or the node stops, Propose returns, but the command may still be committed.
 func (c *Cluster) Propose(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
+	if err := rehearsal.Stop(ctx); err != nil {
+		return catalog.Result{}, err
+	}
+
 	if cmd.Time.IsZero() {
 		cmd.Time = time.Now()
 	}

@@ -75,6 +75,7 @@
 //	lint      tests about the code itself
 //	optin     keeps system tests out of a plain go test
 //	porttest  reserves TCP ports
+//	rehearsal the mark of a call that must change nothing
 //	seed      repeatable randomness
 //	sim       simulated processes, networks and disks
 //	tools     the versions of the linters, in a module of their own

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -18,12 +19,15 @@ const (
 	WidensAccess      HarmKind = "widens-access"      // any machine could get in, or a restriction is dropped
 	ReducesProtection HarmKind = "reduces-protection" // there would be fewer copies, backups, locks or notifications
 	UnsafePlace       HarmKind = "unsafe-place"       // data would be kept where it is at risk
+	EmptyVolume       HarmKind = "empty-volume"       // a site's file would create an empty volume in the place of data
 )
 
-// HarmKinds returns all kinds of harm.
+// HarmKinds returns the kinds of harm that a general consent accepts, such as --yes. EmptyVolume is not among them.
 func HarmKinds() []HarmKind {
 	return []HarmKind{CutsHost, WidensAccess, ReducesProtection, UnsafePlace}
 }
+
+func allHarmKinds() []HarmKind { return append(HarmKinds(), EmptyVolume) }
 
 // AcceptHeader is the header in which a call names the kinds of harm that it accepts, with commas between them.
 const AcceptHeader = "Pmsapp-Accept"
@@ -42,9 +46,19 @@ type Harm struct {
 
 // KindsOf returns the kinds of some harms, each once.
 func KindsOf(harms []Harm) []HarmKind {
-	return slices.DeleteFunc(HarmKinds(), func(kind HarmKind) bool {
+	return slices.DeleteFunc(allHarmKinds(), func(kind HarmKind) bool {
 		return !slices.ContainsFunc(harms, func(h Harm) bool { return h.Kind == kind })
 	})
+}
+
+// HarmsIn returns the harms for which a call was refused, if err is such a refusal.
+func HarmsIn(err error) []Harm {
+	refusal, isRefusal := errors.AsType[*Error](err)
+	if !isRefusal {
+		return nil
+	}
+
+	return refusal.Harms
 }
 
 func joinKinds(kinds []HarmKind) string {
@@ -62,19 +76,19 @@ type unacceptedKey struct{}
 // accept all by their roles, which confine them to what is their own, and they have nobody to ask. It is internal to
 // the daemon.
 func WithAcceptance(ctx context.Context, header string) (context.Context, error) {
-	unaccepted := HarmKinds()
+	unaccepted := allHarmKinds()
 
 	for name := range strings.FieldsSeq(strings.ReplaceAll(header, ",", " ")) {
-		if !slices.Contains(HarmKinds(), HarmKind(name)) {
-			return ctx, Errorf(ErrInvalid, "the kinds are "+joinKinds(HarmKinds()), "%s: %.40q is no kind of harm",
-				AcceptHeader, name)
+		if !slices.Contains(allHarmKinds(), HarmKind(name)) {
+			return ctx, Errorf(ErrInvalid, "the kinds are "+joinKinds(allHarmKinds()),
+				"%s: %.40q is no kind of harm", AcceptHeader, name)
 		}
 
 		unaccepted = slices.DeleteFunc(unaccepted, func(kind HarmKind) bool { return kind == HarmKind(name) })
 	}
 
 	if who := CallerOf(ctx); who.IsPlugin() || who.Role == standbyRole {
-		unaccepted = nil
+		unaccepted = slices.DeleteFunc(unaccepted, func(kind HarmKind) bool { return kind != EmptyVolume })
 	}
 
 	return context.WithValue(ctx, unacceptedKey{}, unaccepted), nil
@@ -94,14 +108,14 @@ func Accepts(ctx context.Context, kind HarmKind) bool {
 
 // acceptedKinds returns the kinds of harm that the call of ctx accepts.
 func acceptedKinds(ctx context.Context) []HarmKind {
-	return slices.DeleteFunc(HarmKinds(), func(kind HarmKind) bool { return !Accepts(ctx, kind) })
+	return slices.DeleteFunc(allHarmKinds(), func(kind HarmKind) bool { return !Accepts(ctx, kind) })
 }
 
 // RefuseHarms returns the refusal of those harms that the call of ctx has not accepted, or nil if there are none. It is
 // internal to the daemon, and must be called before anything is changed.
 func RefuseHarms(ctx context.Context, harms ...Harm) error {
 	harms = slices.DeleteFunc(slices.Clone(harms), func(h Harm) bool { return Accepts(ctx, h.Kind) })
-	if len(harms) == 0 {
+	if len(harms) == 0 || collectHarms(ctx, harms) {
 		return nil
 	}
 
@@ -112,10 +126,25 @@ func RefuseHarms(ctx context.Context, harms ...Harm) error {
 
 	hint := "nothing was changed; to accept that, use --yes, or send the header " + AcceptHeader + ": " +
 		joinKinds(KindsOf(harms))
+	if slices.Contains(KindsOf(harms), EmptyVolume) {
+		hint = "nothing was changed; restore it first, or add --accept " + string(EmptyVolume) + ", which --yes does " +
+			"not include"
+	}
+
 	refusal := Errorf(ErrConflict.For(ReasonHarm), hint, "%s", strings.Join(texts, "; "))
 	refusal.Harms = harms
 
 	return refusal
+}
+
+// acceptsAll tells whether the call of ctx accepts each harm that it can do.
+func acceptsAll(ctx context.Context) bool {
+	kinds := HarmKinds()
+	if _, isStep := FileStepOf(ctx); isStep {
+		kinds = allHarmKinds()
+	}
+
+	return !slices.ContainsFunc(kinds, func(kind HarmKind) bool { return !Accepts(ctx, kind) })
 }
 
 // Guard works out the harms of a call before its handler runs. It is internal to the daemon.
@@ -158,7 +187,7 @@ func (s *Server) guarded(c call, guards []Guard) handler {
 	}
 
 	return func(ctx context.Context, r *http.Request, request string, body []byte) (any, error) {
-		if len(acceptedKinds(ctx)) == len(HarmKinds()) {
+		if acceptsAll(ctx) {
 			return c.do(ctx, r, request, body)
 		}
 

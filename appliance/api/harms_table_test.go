@@ -10,7 +10,7 @@ import (
 const harmsFile = "testdata/harms.txt"
 
 var harmsLine = regexp.MustCompile(`^([A-Z]+ /\S+) +(none|(,?(backups|locking|notifications|` +
-	strings.ReplaceAll(joinKinds(HarmKinds()), ",", "|") + `))+)( # .+)?$`)
+	strings.ReplaceAll(joinKinds(allHarmKinds()), ",", "|") + `))+)( # .+)?$`)
 
 // TestEachCallDeclaresItsHarms makes the author of a call decide which harms it can do. System tests try those:
 // TestHarmfulCallsAreRefusedUnlessAccepted and TestReductionsAreAnnounced.

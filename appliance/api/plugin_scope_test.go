@@ -39,6 +39,7 @@ func TestReach(t *testing.T) {
 		"POST /v1/luns read_only_hosts":        {"/v1/luns", `{"volume":"csi-1","read_only_hosts":["h"]}`, named},
 		"POST /v1/luns only_hosts": {"/v1/luns", `{"hosts":["h"],"only_hosts":true,
 			"volume":"csi-1"}`, named},
+		"POST /v1/luns no_hosts":                {"/v1/luns", `{"volume":"csi-1","hosts":["h"],"no_hosts":true}`, named},
 		"POST /v1/volumes hosts":                {"/v1/volumes", `{"name":"csi-1","hosts":["h"]}`, named},
 		"POST /v1/shares hosts":                 {"/v1/shares", `{"name":"csi-1","hosts":["h"]}`, named},
 		"POST /v1/clones hosts":                 {"/v1/clones", `{"source":"csi-1","hosts":["h"]}`, named},

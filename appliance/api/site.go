@@ -9,7 +9,10 @@ import (
 
 // SiteDescription is the configuration of a site, as the file of pmsapp site export has it. It has no secrets.
 type SiteDescription struct {
+	Cluster string       `json:"cluster,omitempty"` // its id
 	Objects []SiteObject `json:"objects"`
+	// Infrastructure has further objects: the virtual address, the nodes, the heartbeat and the catalog's copies.
+	Infrastructure []SiteObject `json:"infrastructure,omitempty"`
 	// Withheld names the sections that the caller's role may not read, such as "users".
 	Withheld []string `json:"withheld,omitempty"`
 	Salt     string   `json:"salt"` // the key of the digests in this answer

@@ -396,8 +396,8 @@ type Event struct {
 // NewVolume is the body of POST /v1/volumes.
 type NewVolume struct {
 	Name     string   `json:"name"`
-	Size     int64    `json:"size"`     // bytes, a multiple of the logical block; for a share, of 4096
-	Replicas int      `json:"replicas"` // 1 to 3
+	Size     int64    `json:"size"`               // bytes, a multiple of the logical block; for a share, of 4096
+	Replicas int      `json:"replicas,omitempty"` // 1 to 3; absent: 2, or as many as Nodes names
 	Nodes    []string `json:"nodes,omitempty"`
 	// PreferredNode names a node that gets a replica if it has enough space. It is ignored if the field Nodes is set.
 	PreferredNode string `json:"preferred_node,omitempty"`
@@ -498,6 +498,8 @@ type NewLUN struct {
 	Hosts []string `json:"hosts,omitempty"`
 	// ReadOnlyHosts replaces the list of those hosts that may not write.
 	ReadOnlyHosts *[]string `json:"read_only_hosts,omitempty"`
+	// NoHosts ends the access of all hosts, so that only the initiators are left.
+	NoHosts bool `json:"no_hosts,omitempty"`
 	// OnlyHosts ends the access of all initiators that belong to none of the export's hosts.
 	OnlyHosts bool `json:"only_hosts,omitempty"`
 	// UnlessInUse refuses the change if a logged-in host would lose its access to the volume, or its right to write.

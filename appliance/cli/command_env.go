@@ -94,7 +94,7 @@ func (e *env) client() (*api.Client, error) {
 	}
 	c.Accept, c.Confirm = e.Accept, e.confirmHarms
 	if e.Yes {
-		c.Accept = api.HarmKinds()
+		c.Accept = append(api.HarmKinds(), e.Accept...)
 	}
 	// A node needs a second or two after its start until it listens. This retry lets `systemctl start pmsapp &&
 	// pmsapp node token` work.

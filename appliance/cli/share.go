@@ -155,11 +155,7 @@ func (shareCreateCmd) Help() string {
 func (cmd shareCreateCmd) Run(e *env) error {
 	n := api.NewVolume{Name: cmd.Name, Size: int64(cmd.Size), Replicas: cmd.Replicas, Nodes: cmd.Nodes,
 		Durability: cmd.Durability, Class: cmd.Class, OverSubscribe: cmd.OverSubscribe}
-	if n.Replicas == 0 {
-		if n.Replicas = len(n.Nodes); n.Replicas == 0 {
-			n.Replicas = 2
-		}
-	}
+	n.Replicas = n.ReplicaCount()
 	return e.call(func(c *api.Client) (err error) {
 		if cmd.For == "" && cmd.ownerFlags == (ownerFlags{}) {
 			if cmd.For, err = e.usersOfShare(); err != nil {

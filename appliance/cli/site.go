@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -15,7 +17,7 @@ import (
 type siteCmds struct {
 	Export siteExportCmd `cmd:"" help:"Print the configuration of the site as a YAML file, without secrets."`
 	Diff   siteDiffCmd   `cmd:"" help:"Show what site apply would do. The exit status is 3 if the cluster differs from the file."`
-	Apply  siteApplyCmd  `cmd:"" help:"Create and change what a file describes. Nothing is deleted."`
+	Apply  siteApplyCmd  `cmd:"" help:"Give the cluster what a file describes. No data is deleted."`
 }
 
 type siteExportCmd struct{}
@@ -75,12 +77,39 @@ func (siteDiffCmd) examples() []example {
 	return []example{{"Compare the cluster with a file:", "pmsapp site diff site.yaml"}}
 }
 
+// Help implements kong.HelpProvider.
+func (siteDiffCmd) Help() string {
+	return "The leader rehearses each step against the present state, and changes nothing. A step is shown as " +
+		"refused if site apply would be refused with the same token, --yes and --accept. A step that depends on an " +
+		"earlier one, or on an outside server, is shown as not judged."
+}
+
 // errDifferent ends site diff with its own exit status, and is not printed.
 var errDifferent = errors.New("the cluster differs from the file")
 
 func (cmd siteDiffCmd) Run(e *env) error {
-	plan, err := e.planSite(cmd.File)
+	file, err := readSiteFile(cmd.File)
 	if err != nil {
+		return err
+	}
+
+	if cmd.Exact {
+		_ = file.MakeExact() // Without a format number, what the file lacks is only listed.
+	}
+
+	plan, err := e.planSite(cmd.File, file)
+	if err != nil {
+		return err
+	}
+
+	var incomplete error
+	for _, s := range plan.Steps {
+		if s.Error != nil && errors.Is(s.Error, api.ErrRole) {
+			incomplete = fmt.Errorf("the comparison is not complete: %w", s.Error)
+		}
+	}
+
+	if err := e.call(func(c *api.Client) error { return plan.Rehearse(e.ctx, c) }); err != nil {
 		return err
 	}
 
@@ -90,17 +119,12 @@ func (cmd siteDiffCmd) Run(e *env) error {
 		}
 	}
 
-	if err := e.printSiteSummary(plan, "%d to create, %d to change, %d unchanged, %d refused.\n"); err != nil {
+	if err := cmp.Or(e.printSiteSummary(plan, "to create", "to change", "to remove"), incomplete); err != nil {
 		return err
 	}
 
-	for _, s := range plan.Steps {
-		if s.Error != nil && errors.Is(s.Error, api.ErrRole) {
-			return fmt.Errorf("the comparison is not complete: %w", s.Error)
-		}
-	}
-
-	if plan.Count(sitefile.Unchanged) < len(plan.Steps) || cmd.Exact && len(plan.Extras) > 0 {
+	isDifference := func(x sitefile.Extra) bool { return x.IsSurplus || cmd.Exact }
+	if plan.Count(sitefile.Unchanged) < len(plan.Steps) || slices.ContainsFunc(plan.Extras, isDifference) {
 		return errDifferent
 	}
 
@@ -108,7 +132,8 @@ func (cmd siteDiffCmd) Run(e *env) error {
 }
 
 type siteApplyCmd struct {
-	File string `arg:"" help:"The file of the site."`
+	File  string `arg:"" help:"The file of the site."`
+	Exact bool   `help:"Also remove the access and the settings that the sections of the file lack."`
 }
 
 func (siteApplyCmd) examples() []example {
@@ -117,13 +142,14 @@ func (siteApplyCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (siteApplyCmd) Help() string {
-	return "The file has the sections settings, timeouts, address_groups, hosts, host_timeouts, volumes, shares, " +
-		"repositories, schedules, receivers and users. A volume has an export or maps, and a share has rules. " +
-		"pmsapp site export shows the keys, and so does the error for an unknown one. Nothing is applied from a " +
-		"file with a mistake.\n\n" +
-		"Each step is created, changed, unchanged or refused. After a refused step, the steps that do not depend " +
-		"on it go on, and the exit status is 1. A file never reduces a size or a number of replicas, and does not " +
-		"change an existing map.\n\n" +
+	return "pmsapp site export shows the sections and their keys, and so does the error for an unknown one. " +
+		"Nothing is applied from a file with a mistake. A key that is left out stays as it is, none removes a " +
+		"value, and default resets a timeout. Write !!str none for that text. Sections that begin with x- are " +
+		"ignored, and may have anchors.\n\n" +
+		"Each step is created, changed, removed, unchanged or refused. After a refused step, the steps that do not " +
+		"depend on it go on, and the exit status is 1. A file without the line format: 1 removes no object. No file " +
+		"removes a volume, a share, a repository, an address of the cluster, what a plugin manages, the last admin " +
+		"or a user with tokens. None reduces a size or a number of replicas, or changes a LUN number.\n\n" +
 		"A key that ends in _file names a file with a secret, relative to the site's file. That file may be " +
 		"missing if the cluster has the secret. Passwords and passphrases only serve the creation.\n\n" +
 		"Without passphrase_file, a new repository is created: print its recovery sheet with pmsapp repository " +
@@ -132,7 +158,20 @@ func (siteApplyCmd) Help() string {
 }
 
 func (cmd siteApplyCmd) Run(e *env) error {
-	plan, err := e.planSite(cmd.File)
+	file, err := readSiteFile(cmd.File)
+	if err != nil {
+		return err
+	}
+
+	if cmd.Exact {
+		if err := file.MakeExact(); err != nil {
+			return inSiteFile(cmd.File, err)
+		}
+	}
+
+	compare := func() (*sitefile.Plan, error) { return e.planSite(cmd.File, file) }
+
+	plan, err := compare()
 	if err != nil {
 		return err
 	}
@@ -146,9 +185,9 @@ func (cmd siteApplyCmd) Run(e *env) error {
 			return nil
 		}
 
-		failure := plan.Apply(e.ctx, c, e.printSiteStep)
+		failure := plan.Apply(e.ctx, c, compare, e.printSiteStep)
 
-		return errors.Join(failure, e.printSiteSummary(plan, "%d created, %d changed, %d unchanged, %d refused.\n"))
+		return errors.Join(failure, e.printSiteSummary(plan, "created", "changed", "removed"))
 	})
 
 	if refused := plan.Count(sitefile.Refused); err == nil && refused > 0 {
@@ -158,19 +197,23 @@ func (cmd siteApplyCmd) Run(e *env) error {
 	return err
 }
 
-// planSite compares the cluster with a file. Files with secrets are relative to the folder of that file.
-func (e *env) planSite(name string) (*sitefile.Plan, error) {
+func readSiteFile(name string) (sitefile.File, error) {
 	text, err := os.Open(name)
 	if err != nil {
-		return nil, err
+		return sitefile.File{}, err
 	}
 	defer text.Close()
 
 	file, err := sitefile.Read(text)
 	if err != nil {
-		return nil, inSiteFile(name, err)
+		return sitefile.File{}, inSiteFile(name, err)
 	}
 
+	return file, nil
+}
+
+// planSite compares the cluster with a file. Files with secrets are relative to the folder of that file.
+func (e *env) planSite(name string, file sitefile.File) (*sitefile.Plan, error) {
 	site, err := e.describeSite()
 	if err != nil {
 		return nil, err
@@ -225,45 +268,4 @@ func (e *env) readSiteSecret(field, file string) (string, error) {
 	}
 
 	return lines[0], nil
-}
-
-func (e *env) printSiteStep(s sitefile.Step) {
-	if e.JSON {
-		return
-	}
-
-	fmt.Fprintf(e.Out, "%-9s  %s\n", s.Result, escapeControls(strings.TrimSpace(s.Kind+" "+s.Name)))
-
-	var details []string
-	for _, c := range s.Changes {
-		details = append(details, fmt.Sprintf("%s: %s%s", c.Key, strings.TrimPrefix(c.From+" -> ", " -> "), c.To))
-	}
-	if s.Error != nil {
-		details = append(details, s.Error.Error())
-	}
-
-	for _, line := range details {
-		fmt.Fprintf(e.Out, "%13s%s\n", "", escapeControls(line))
-	}
-}
-
-// printSiteSummary prints what follows the steps. The format takes the counts of the four results.
-func (e *env) printSiteSummary(plan *sitefile.Plan, format string) error {
-	if e.JSON {
-		return writeJSON(e.Out, plan)
-	}
-
-	for _, x := range plan.Extras {
-		name := strings.TrimSpace(x.Kind + " " + x.Name)
-		fmt.Fprintf(e.Out, "Not in the file: %s\n", escapeControls(strings.TrimSuffix(name+": "+x.Key, ": ")))
-	}
-
-	for _, note := range plan.Notes {
-		fmt.Fprintln(e.Err, "Note:", escapeControls(note))
-	}
-
-	_, err := fmt.Fprintf(e.Out, format, plan.Count(sitefile.Created), plan.Count(sitefile.Changed),
-		plan.Count(sitefile.Unchanged), plan.Count(sitefile.Refused))
-
-	return err
 }

@@ -83,11 +83,7 @@ func (cmd volumeCreateCmd) Run(e *env) error {
 	if cmd.OwnTarget {
 		n.Export, n.Hosts = &api.NewExport{Hosts: cmd.Host, Initiators: cmd.Initiator, Addresses: cmd.Address}, nil
 	}
-	if n.Replicas == 0 {
-		if n.Replicas = len(n.Nodes); n.Replicas == 0 {
-			n.Replicas = 2
-		}
-	}
+	n.Replicas = n.ReplicaCount()
 	if cmd.From != "" {
 		return e.importImage(n, cmd.imageFlags)
 	}

@@ -137,6 +137,7 @@ var commandTable = map[string][]commandType{
 		commandOf[RemoveHome]("remove-home", FollowingSince),
 		commandOf[MoveHome]("move-home", FollowingSince),
 		commandOf[PutHost]("put-host", firstVersion),
+		commandOf[RecordRevocations]("record-revocations", RevocationsSince),
 		commandOf[RemoveHost]("remove-host", firstVersion),
 		commandOf[MapLUN]("map-lun", firstVersion),
 		commandOf[SetMapReadOnly]("set-map-read-only", ExportHostsSince),

@@ -88,6 +88,8 @@ type State struct {
 	// for a former volume.
 	LUNHistory    LUNHistory    `json:"lun_history,omitzero"`
 	TargetHistory TargetHistory `json:"target_history,omitzero"`
+	// Revocations has the access that admins have removed.
+	Revocations Revocations `json:"Revocations,omitzero"`
 	// AddressGroups has the members of each address group, sorted by name. The slices are never changed in place.
 	AddressGroups map[string][]GroupMember `json:"AddressGroups,omitempty"`
 	// Outcomes has the results of COMPARE AND WRITE commands that may not have reached their hosts, at most

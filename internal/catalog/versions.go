@@ -383,6 +383,8 @@ const (
 	SealedSecretsSince = 28
 	// SecretMakersSince adds the makers of join tokens, invitations and pairs, and RecordAdminTokenNodes.
 	SecretMakersSince = 28
+	// RevocationsSince adds RecordRevocations and State.Revocations.
+	RevocationsSince = 28
 	// From KeptBlocksSince on, the bytes that a returning replica has of an unreadable block are kept for the admin.
 	KeptBlocksSince = 28
 	// From NewerTreesSince on, ForceVolume can take a share's file tree from the pool's copy.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"go.yaml.in/yaml/v4"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/pmsapp/pmsapp/appliance/cli"
 	"github.com/pmsapp/pmsapp/internal/optin"

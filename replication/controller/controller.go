@@ -11,6 +11,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/rehearsal"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 )
 
@@ -278,6 +279,10 @@ func (r *Controller) Snapshots(v ids.Volume) []SnapshotStatus {
 func (r *Controller) submitRequest(ctx context.Context, event func(id uint64) Event) (Reply, error) {
 	done := make(chan Reply, 1)
 	r.ViewChanged()
+	if rehearsal.IsOn(ctx) {
+		return Reply{}, r.rehearse(ctx, event(0))
+	}
+
 	r.mu.Lock()
 	if r.closed {
 		r.mu.Unlock()

@@ -66,7 +66,7 @@ var notCarried = map[string]string{
 	"each site places and repairs its own replicas": `/v1/volumes/{name}/replicas* /v1/volumes/{name}/missing
 		/v1/volumes/{name}/class /v1/volumes/{name}/durability /v1/volumes/{name}/server /v1/volumes/{name}/force
 		/v1/volumes/{name}/resync /v1/volumes/{name}/scrub /v1/volumes/{name}/withdraw /v1/volumes/{name}/keep
-		/v1/volumes/{id}/adopt /v1/rebalance`,
+		/v1/volumes/{id}/adopt /v1/rebalance /v1/rehearsal`,
 	"snapshots stay at their site, and only new schedules travel": `/v1/schedules*
 		/v1/volumes/{name}/snapshots/{snapshot} /v1/volumes/{name}/snapshots/{snapshot}/export`,
 	"they change files or blocks, which travel as data": `/v1/shares/{name}/owner /v1/shares/{name}/unlock

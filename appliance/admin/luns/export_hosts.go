@@ -49,6 +49,11 @@ func hostNamesAfter(st *catalog.State, w api.NewLUN, old catalog.Export) ([]stri
 	switch {
 	case w.Everybody && len(w.Hosts) > 0:
 		return nil, api.Errorf(api.ErrInvalid.In("everybody"), "name one of them", "everybody takes the place of hosts")
+	case w.NoHosts && (len(w.Hosts) > 0 || len(w.Initiators) == 0):
+		return nil, api.Errorf(api.ErrInvalid.In("no_hosts"), "name initiators, and no hosts",
+			"no_hosts needs initiators, and takes the place of hosts")
+	case w.NoHosts:
+		return nil, nil
 	case len(w.Hosts) > 0:
 		return w.Hosts, nil
 	case w.Hosts != nil:
@@ -113,7 +118,7 @@ func withHosts(st *catalog.State, w api.NewLUN, old, e catalog.Export) (_ catalo
 	}
 
 	// A program that does not know hosts sends back the addresses that it has read, which include theirs.
-	knowsNoHosts := len(old.Hosts) > 0 && len(w.Hosts) == 0 && w.Initiators != nil
+	knowsNoHosts := len(old.Hosts) > 0 && len(w.Hosts) == 0 && w.Initiators != nil && !w.NoHosts
 	if knowsNoHosts && old.HasOwnRule() == st.WithoutHostsInitiators(e).HasOwnRule() && !e.From.IsZero() &&
 		isSameSources(e.From, catalog.SourcesOf(st.ExportRules(old))) {
 		e.From = old.From

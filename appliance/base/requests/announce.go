@@ -38,6 +38,7 @@ func (p Proposer) proposeAnnounced(ctx context.Context, who string, c catalog.Co
 		}
 	}
 
+	c = p.withRevocations(ctx, c)
 	_, _, err := calls.Propose(ctx, p.Cluster, p.withRecord(ctx, c, catalog.RecordCall{}), nil)
 
 	return err

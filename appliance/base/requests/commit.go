@@ -2,11 +2,11 @@ package requests
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/rehearsal"
 )
 
 // Commit atomically commits several catalog commands for one API call. If the catalog refuses one of them, none takes
@@ -32,17 +32,13 @@ func (p Proposer) Commit(ctx context.Context, request string, commands ...catalo
 }
 
 // ErrRehearsed is returned in a rehearsal for a command that the catalog would accept.
-var ErrRehearsed = errors.New("the command was only rehearsed")
+var ErrRehearsed = rehearsal.ErrStopped
 
-type rehearsalKey struct{}
-
-// Rehearsing returns a context for a dry run. With it, Propose commits nothing, and returns either the catalog's
+// Rehearsing returns a dry run's context, without harms. With it, Propose commits nothing, and returns either the catalog's
 // refusal or ErrRehearsed. So a method that is called with this context stops at its first catalog command.
 func Rehearsing(ctx context.Context) context.Context {
-	return context.WithValue(ctx, rehearsalKey{}, true)
+	return rehearsal.Begin(api.AcceptingHarms(ctx))
 }
-
-func isRehearsal(ctx context.Context) bool { return ctx.Value(rehearsalKey{}) != nil }
 
 type restoringKey struct{}
 

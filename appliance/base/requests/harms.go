@@ -10,9 +10,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
-// RefuseHarms returns an error if a command would do harm that the call of ctx has not accepted. Propose calls it for
-// every command. A method that locks hosts out before it proposes its command must also call it before the lockout.
-func (p Proposer) RefuseHarms(ctx context.Context, command catalog.Body) error {
+// refuseEffects is the part of RefuseHarms that holds for every caller.
+func (p Proposer) refuseEffects(ctx context.Context, command catalog.Body) error {
 	if !slices.ContainsFunc(api.HarmKinds(), func(kind api.HarmKind) bool { return !api.Accepts(ctx, kind) }) {
 		return nil
 	}

@@ -4,7 +4,6 @@
 package requests
 
 import (
-	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
@@ -12,11 +11,11 @@ import (
 	"encoding/hex"
 	"iter"
 	"strings"
-	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/rehearsal"
 	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
@@ -103,8 +102,8 @@ func (p Proposer) Propose(ctx context.Context, c catalog.Command) (err error) {
 	if err := MayLose(ctx, st, st.BackupReductions(c.Body)...); err != nil {
 		return err
 	}
-	if isRehearsal(ctx) {
-		return cmp.Or(st.DryRun(time.Now(), c.Body), ErrRehearsed)
+	if rehearsal.IsOn(ctx) {
+		return p.RefuseHarms(ctx, c.Body)
 	}
 	var again bool
 	if c.Request, again, err = p.ID(ctx, c.Request); err != nil {

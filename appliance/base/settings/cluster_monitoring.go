@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"strings"
@@ -17,7 +18,7 @@ func monitoringRows() []Row {
 		Example: "Main office",
 		Read:    func(o Owner) string { return o.State.ClusterName },
 		Line:    lineWithArgument("cluster name"),
-		Send:    sendBy((*api.Client).SetClusterName, strings.TrimSpace),
+		Send:    sendClusterName,
 		Restore: LeftOut, Why: "the old cluster may still run, and people tell the two apart by their names",
 	}, {
 		Name: "connectors", Title: "the connectors for vSphere", Scope: OfCluster, Fields: "State.Connectors",
@@ -32,4 +33,14 @@ func monitoringRows() []Row {
 		Line:    func(Owner, string) string { return commandLine("heartbeat set", "URL") },
 		Restore: LeftOut, Why: "the old cluster may still run, and the calls of this one would hide its failure",
 	}}
+}
+
+func sendClusterName(ctx context.Context, c *api.Client, _, name string) error {
+	if name == "" {
+		return c.RemoveClusterName(ctx)
+	}
+
+	_, err := c.SetClusterName(ctx, strings.TrimSpace(name))
+
+	return err
 }

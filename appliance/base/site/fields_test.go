@@ -100,6 +100,8 @@ const state = `
 	LastBackup: BackupOrigin Bad Checked Compared Failure Figures DueSince
 	LeavingReplica: For Node Why
 	LUNHistory: Former Used
+	State: Revocations
+	Revocations: Hosts Users Volumes
 	CorruptMark: BackupID Until
 	MissedEvents: Count First Kind Last Text Warning
 	Node: Draining Group ID Pools Release Version

@@ -23,6 +23,7 @@ type Subject interface {
 // concurrently.
 type Registry struct {
 	bindings []api.Binding
+	guards   []api.Guard
 	rpc      []cluster.Binding
 	loops    []base.Loop
 	sources  []task.Source
@@ -37,6 +38,12 @@ func (r *Registry) Add(subjects ...Subject) {
 
 // AddCalls adds handlers of REST calls.
 func (r *Registry) AddCalls(bindings ...api.Binding) { r.bindings = append(r.bindings, bindings...) }
+
+// AddGuards adds guards, which work out the harms of REST calls.
+func (r *Registry) AddGuards(guards ...api.Guard) { r.guards = append(r.guards, guards...) }
+
+// Guards returns the guards that were added.
+func (r *Registry) Guards() []api.Guard { return r.guards }
 
 // AddRPC adds handlers for the calls of other nodes. None is called before the node has started.
 func (r *Registry) AddRPC(bindings ...cluster.Binding) { r.rpc = append(r.rpc, bindings...) }

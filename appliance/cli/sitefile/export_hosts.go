@@ -1,7 +1,6 @@
 package sitefile
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 )
@@ -37,5 +36,40 @@ func storedExport(p *planner, o object) values {
 
 // listAfter returns a list of an object as it is when the file has been applied.
 func (p *planner) listAfter(at path, field string) []string {
-	return entriesOf(cmp.Or(p.wanted[at.id()].values[field], p.present[at.id()].values[field]))
+	if value, isNamed := p.wanted[at.id()].values[field]; isNamed {
+		return entriesOf(value)
+	}
+
+	return entriesOf(p.present[at.id()].values[field])
+}
+
+// adaptExport turns the word none among the values of an export into what the call takes for it.
+func adaptExport(v, present values) {
+	hosts, hasHosts := v["hosts"]
+	initiators, hasInitiators := v["initiators"]
+
+	switch {
+	case !hasHosts && !hasInitiators:
+	case v["everybody"] == "true" || hosts+initiators == "": // checkExportChange has seen to the latter.
+		v["everybody"], v["hosts"], v["initiators"] = "true", "", ""
+	case hosts == "" && present["hosts"] != "":
+		v["no_hosts"] = "true"
+	case hasInitiators && initiators == "":
+		v["only_hosts"] = "true"
+	}
+
+	replaceNone(v, "read_only_hosts", "read_only_hosts", "[]")
+	replaceNone(v, "chap_user", "no_chap", "true")
+}
+
+// checkExportChange asks of an export that loses its last name what checkExport asks of a new one.
+func checkExportChange(file, present values) error {
+	after := maps.Clone(present)
+	maps.Copy(after, file)
+
+	if present["hosts"]+present["initiators"] == "" || after["hosts"]+after["initiators"] != "" {
+		return nil
+	}
+
+	return checkExport(file, true)
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
@@ -27,21 +28,45 @@ func flag(field string) key { return key{field: field, parse: parseFlag, standar
 
 func parseFlag(text string) (string, error) { return settings.Switch("true", "false")(text) }
 
-func stated(k key) key {
-	k.isStated = true
+func secretFile(field string) key { return key{field: field, alias: field + "_file", form: secret} }
+
+// optionalSecret returns the key for a secret that the word none removes.
+func optionalSecret(field string) key {
+	k := secretFile(field)
+	k.none = none
 
 	return k
 }
 
-func secretFile(field string) key { return key{field: field, alias: field + "_file", form: secret} }
-
 func rate(field string) key {
-	return key{field: field, parse: settings.CountOf(input.BytesPerSecond), show: showSize, standard: "0"}
+	return key{field: field, parse: parseRate, show: showRate, standard: "0"}
+}
+
+// parseRate refuses a small number without a unit, which the commands would take for MiB in a second.
+func parseRate(text string) (string, error) {
+	if text == none {
+		return "0", nil
+	}
+
+	bytes, err := input.BytesPerSecond.Count(text)
+	if err == nil && bytes > 0 && bytes < 1<<20 && !strings.ContainsFunc(text, unicode.IsLetter) {
+		err = fmt.Errorf("%.40q has no unit: write it as in 50M", text)
+	}
+
+	return strconv.FormatInt(bytes, 10), err
+}
+
+func showRate(bytes string) string {
+	if bytes == "0" {
+		return none
+	}
+
+	return showSize(bytes)
 }
 
 // credentials returns the keys for one direction of CHAP.
 func credentials(direction string) []key {
-	user, password := key{field: direction + "_user"}, secretFile(direction+"_secret")
+	user, password := key{field: direction + "_user", none: none}, secretFile(direction+"_secret")
 	user.sentWith, password.sentWith = []string{password.field}, []string{user.field}
 
 	return []key{user, password}
@@ -69,7 +94,7 @@ func sourceAddresses() key {
 		return parseNetwork(text)
 	}
 
-	return key{field: "addresses", form: list, parse: parse, standard: anyAddress, isStated: true}
+	return key{field: "addresses", form: list, parse: parse, standard: anyAddress}
 }
 
 func groupsOf(o object) (groups []path) {
@@ -107,8 +132,13 @@ func parseNetwork(text string) (string, error) {
 
 func parseSize(text string) (string, error) {
 	size, err := input.Size(text)
-	if err == nil && (size == 0 || size%512 != 0) {
-		err = fmt.Errorf("%.40q is no whole number of blocks: write a size with its unit, as in 20G", text)
+
+	switch {
+	case err != nil:
+	case !strings.ContainsFunc(text, unicode.IsLetter):
+		err = fmt.Errorf("%.40q has no unit: write it as in 20G", text)
+	case size == 0 || size%512 != 0:
+		err = fmt.Errorf("%.40q is no whole number of blocks of 512 bytes", text)
 	}
 
 	return strconv.FormatInt(size, 10), err
@@ -119,14 +149,14 @@ func sizeOrNone(field string) key {
 	k := key{field: field} // It has no standard value, because a pool that is not described may have a reserve.
 
 	k.parse = func(text string) (string, error) {
-		if text == "none" {
+		if text == none {
 			return "0", nil
 		}
 		return parseSize(text)
 	}
 	k.show = func(bytes string) string {
 		if bytes == "0" {
-			return "none"
+			return none
 		}
 		return showSize(bytes)
 	}
@@ -140,7 +170,13 @@ func numberIn(value string) int64 {
 	return n
 }
 
-func showSize(bytes string) string { return humanize.FlagSize(numberIn(bytes)) }
+func showSize(bytes string) string {
+	if n := numberIn(bytes); n%1024 == 0 {
+		return humanize.FlagSize(n)
+	}
+
+	return bytes + "B"
+}
 
 func parseInterval(text string) (string, error) {
 	seconds, err := input.Seconds.Count(text)

@@ -35,9 +35,18 @@ type kind struct {
 	keys      []key
 	create    call
 	changes   []call // a key that none of them sets cannot be changed
+	remove    call   // a file never removes the objects of a kind without one
+
+	isPermanent      bool // the cluster has the object without a step, so only its keys can differ
+	isMadeOfKeys     bool // the object exists only while one of its keys is set
+	isInfrastructure bool
 
 	// check returns an error for values that do not fit together. It may be nil.
 	check func(file values, isNew bool) error
+	// checkChange is like check, for the change of an existing object. It may be nil.
+	checkChange func(file, present values) error
+	// implied returns the values that some keys of the file give to others. It may be nil.
+	implied func(file values) values
 	// needs returns the objects that must exist first. It may be nil.
 	needs func(o object) []path
 	// stored returns the values that an existing object has when it agrees with the file. It may be nil.
@@ -63,22 +72,37 @@ type key struct {
 	show     func(string) string // returns the text for the file, if that is not the value itself
 	standard string              // the value of a new object, and of a description that lacks the key
 
-	isStated   bool // an export has it even with the standard value
-	isRequired bool // for a new object
-	mayBeEmpty bool
-	onlyGrows  bool
-	isInitial  bool // it only serves the creation, and is never compared
+	none   string // the word for the standard value, if that is empty; otherwise such a value cannot be written
+	scheme string // an export states none only if the object's address begins so
+
+	isQuiet     bool // an export omits it with the standard value, because it never changes
+	isKept      bool // no call takes it back to the standard value
+	isDerived   bool // other keys decide it
+	ignoresCase bool
+	isRequired  bool // for a new object
+	mayBeEmpty  bool // in a file without a format number
+	onlyGrows   bool
+	isInitial   bool // it only serves the creation, and is never compared
 
 	sentWith []string // the fields that a change of this key sends, too, if the file has them
 	keeps    string   // the list that a change of this key would empty, and so sends as it is if the file lacks it
 }
+
+// none is the word for a text, a list or an object that is not there.
+const none = "none"
+
+// hasStandard tells whether a key has a value by which it counts as not set.
+func (k key) hasStandard() bool { return !k.isRequired && !k.isDerived && k.standard+k.none != "" }
+
+// standardIn returns the standard value, unless other keys imply one.
+func (k key) standardIn(implied values) string { return cmp.Or(implied[k.field], k.standard) }
 
 func (k key) name() string { return cmp.Or(k.alias, k.field) }
 
 // isSame tells whether two values mean the same. The order of a list does not count.
 func (k key) isSame(a, b string) bool {
 	if k.form != list {
-		return a == b
+		return a == b || (k.ignoresCase && strings.EqualFold(a, b))
 	}
 
 	return slices.Equal(slices.Sorted(slices.Values(entriesOf(a))), slices.Sorted(slices.Values(entriesOf(b))))
@@ -86,7 +110,7 @@ func (k key) isSame(a, b string) bool {
 
 // canonical returns a value of the cluster in the form that the reader gives it, and sorts a list.
 func (k key) canonical(value string) string {
-	if k.form != list || k.parse == nil {
+	if k.form != list || k.parse == nil || value == "" {
 		return value
 	}
 
@@ -114,13 +138,16 @@ func asJSON(v any) string {
 	return string(encoded)
 }
 
-// call is a REST call that creates or changes an object.
+// call is a REST call that creates, changes or removes an object.
 type call struct {
 	fields []string // the keys that it sets
-	send   func(ctx context.Context, c *api.Client, at path, v values) error
+	send   func(ctx context.Context, c *api.Client, at path, v values) (advice []string, _ error)
+	// adapt turns the word none, which is an empty value, into what the call takes for it. It may be nil.
+	adapt func(v, present values)
 
-	replacesAll bool // it needs the values that stay, too
-	admitsHosts bool // it decides which machines a host or an address group stands for
+	needsSecrets bool // it would drop a secret that it does not get
+	replacesAll  bool // it needs the values that stay, too
+	admitsHosts  bool // it decides which machines a host or an address group stands for
 }
 
 // post returns the call of a method that takes only a body. The values in `preset` apply unless the file has others.
@@ -147,9 +174,9 @@ func postBy[B, A any](send func(context.Context, *api.Client, path, B) (A, error
 
 	return call{
 		fields: slices.Sorted(maps.Keys(isText)),
-		send: func(ctx context.Context, c *api.Client, at path, v values) error {
+		send: func(ctx context.Context, c *api.Client, at path, v values) ([]string, error) {
 			name := at[len(at)-1]
-			all := values{"name": name, "host": name, "client": name, "volume": at[1]}
+			all := values{"name": name, "host": name, "client": name, "volume": at[min(1, len(at)-1)]}
 			maps.Copy(all, preset)
 			maps.Copy(all, v)
 
@@ -157,20 +184,52 @@ func postBy[B, A any](send func(context.Context, *api.Client, path, B) (A, error
 			for field, value := range all {
 				if text, has := isText[field]; text {
 					object[field] = json.RawMessage(asJSON(value))
-				} else if has {
+				} else if has && value != "" {
 					object[field] = json.RawMessage(value)
 				}
 			}
 
 			var body B
 			if err := json.Unmarshal([]byte(asJSON(object)), &body); err != nil {
-				return err
+				return nil, err
 			}
 
-			_, err := send(ctx, c, at, body)
-			return err
+			answer, err := send(ctx, c, at, body)
+			return adviceIn(answer), err
 		},
 	}
+}
+
+// removal returns the call that removes an object.
+func removal[A any](remove func(context.Context, *api.Client, path) (A, error)) call {
+	return call{send: func(ctx context.Context, c *api.Client, at path, _ values) ([]string, error) {
+		answer, err := remove(ctx, c, at)
+		return adviceIn(answer), err
+	}}
+}
+
+// replaceNone sets a field of a request if a key is to become none.
+func replaceNone(v values, key, field, value string) {
+	if wanted, isSent := v[key]; isSent && wanted == "" {
+		v[field] = value
+	}
+}
+
+func (c call) adapting(adapt func(v, present values)) call {
+	c.adapt = adapt
+
+	return c
+}
+
+func (c call) withAllSecrets() call {
+	c.needsSecrets = true
+
+	return c
+}
+
+// mayChange tells whether a call sets a key of an existing object.
+func (k *kind) mayChange(of key) bool {
+	return slices.ContainsFunc(k.changes, func(c call) bool { return slices.Contains(c.fields, of.field) })
 }
 
 func (c call) replacingAll() call {
@@ -208,7 +267,7 @@ type object struct {
 	*kind
 	path   path
 	values values
-	// secrets has the names of their files, if the object is from a file, and otherwise their digests.
+	// secrets has the names of their files, or "" for none, if the object is from a file. Otherwise it has digests.
 	secrets   map[string]string
 	line      int       // in a file
 	belongsTo api.Owner // in a cluster
@@ -233,4 +292,23 @@ func (o object) value(k key) string {
 	}
 
 	return k.standard
+}
+
+// names tells whether an object of a file has a key.
+func (o object) names(k key) bool {
+	_, hasValue := o.values[k.field]
+	_, hasFile := o.secrets[k.field]
+
+	return hasValue || hasFile
+}
+
+// hasValue tells whether a key has a value. A secret can only be compared with none.
+func (o object) hasValue(k key, value string) bool {
+	if k.form != secret {
+		return k.isSame(o.value(k), value)
+	}
+
+	text, has := o.secrets[k.field]
+
+	return !has || (o.line > 0 && text == "")
 }

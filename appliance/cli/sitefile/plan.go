@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"slices"
 	"strings"
@@ -20,6 +19,7 @@ type Result string
 const (
 	Created   Result = "created"
 	Changed   Result = "changed"
+	Removed   Result = "removed"
 	Unchanged Result = "unchanged"
 	Refused   Result = "refused"
 	Failed    Result = "failed" // the call had no clear answer, so it may have taken effect
@@ -32,11 +32,27 @@ type Step struct {
 	Result  Result     `json:"result"`
 	Changes []Change   `json:"changes,omitempty"`
 	Error   *api.Error `json:"error,omitempty"`
+	// Harms and NotJudged are set by Rehearse. NotJudged says why the leader may yet answer otherwise.
+	Harms     []api.Harm `json:"harms,omitempty"`
+	NotJudged string     `json:"not_judged,omitempty"`
+	Advice    []string   `json:"advice,omitempty"` // what the single command would have said; set by Apply
 
-	path   path
-	call   call
-	values values // what the call sends, with the secrets
-	needs  []path
+	path    path
+	call    call
+	values  values // what the call sends, with the secrets
+	present values // what the cluster has
+	needs   []path
+	// mayHaveData has the repositories that the plan adds before it creates a volume.
+	mayHaveData     []path
+	isNewRepository bool // it creates a repository, and does not add an existing one
+	awaitsInitiator bool // see planner.awaitsInitiator
+}
+
+// id is the same for the steps of two plans that make the same call for one object.
+func (s *Step) id() string { return s.path.id() + "\n" + strings.Join(s.call.fields, " ") }
+
+func (s *Step) isPending() bool {
+	return s.Result == Created || s.Result == Changed || s.Result == Removed
 }
 
 // Change is the new value of a key. For a secret it has the name of the file, and no former value.
@@ -46,19 +62,14 @@ type Change struct {
 	To   string `json:"to"`
 }
 
-// Extra is an object that only the cluster has, or a setting of it that the file does not name.
-type Extra struct {
-	Kind string `json:"kind"`
-	Name string `json:"name,omitempty"`
-	Key  string `json:"key,omitempty"`
-}
-
 // Plan is the difference between a file and a cluster. After Apply it says what was done.
 type Plan struct {
-	Changed bool     `json:"changed"` // at least one step creates or changes something
+	Changed bool     `json:"changed"` // at least one step creates, changes or removes something
 	Steps   []Step   `json:"steps"`
 	Extras  []Extra  `json:"not_in_file"`
 	Notes   []string `json:"notes,omitempty"`
+
+	cluster string // the id that the file names
 }
 
 // ReadSecret returns the secret in a file. field is its key in requests.
@@ -67,6 +78,9 @@ type ReadSecret func(field, file string) (string, error)
 type planner struct {
 	Plan
 	mistakes
+	file       File
+	added      []path            // the repositories that steps add
+	initiators map[string]object // the cluster's hosts, by the names of their initiators
 	site       api.SiteDescription
 	readSecret ReadSecret
 	present    map[string]object // the cluster's objects, by the ids of their paths
@@ -82,40 +96,75 @@ func (f File) Compare(site api.SiteDescription, readSecret ReadSecret) (*Plan, e
 		return nil, err
 	}
 
-	p := &planner{Steps: []Step{}, Extras: []Extra{}, site: site, readSecret: readSecret,
-		present: map[string]object{}, known: map[string]bool{}}
-	for _, o := range present {
-		p.present[o.path.id()] = o
-		for _, group := range groupsOf(o) { // It may have lost its last member.
-			p.known[group.id()] = true
-		}
-	}
-	for _, o := range slices.Concat(present, f.objects) {
-		for i := range o.path {
-			p.known[o.path[:i+1].id()] = true
-		}
+	p := &planner{Steps: []Step{}, Extras: []Extra{}, cluster: f.cluster, file: f,
+		site: site, readSecret: readSecret}
+	p.learn(present)
+
+	objects := f.objects
+	if f.isExact {
+		objects = p.exactObjects(present)
 	}
 
-	p.wanted = p.index(f.objects)
-	for _, o := range slices.SortedStableFunc(slices.Values(f.objects), inOrderOfSteps) {
+	p.wanted = p.index(objects)
+	p.findKnown(present)
+
+	for _, o := range slices.SortedStableFunc(slices.Values(objects), inOrderOfSteps) {
 		p.plan(o, p.wanted[o.path[:min(2, len(o.path))].id()])
 	}
 	for _, o := range present {
-		p.findExtras(o)
+		p.planSurplus(o)
 	}
 
 	if err := errors.Join(p.mistakes...); err != nil {
 		return nil, err
 	}
 
-	p.Changed = p.Count(Created, Changed) > 0
+	slices.SortStableFunc(p.Steps, func(a, b Step) int { return p.rank(a) - p.rank(b) })
+	p.Changed = p.Count(Created, Changed, Removed) > 0
 
 	return &p.Plan, nil
 }
 
+// learn indexes the objects of the cluster.
+func (p *planner) learn(present []object) {
+	p.present, p.initiators = map[string]object{}, map[string]object{}
+
+	for _, o := range present {
+		p.present[o.path.id()] = o
+		for _, iqn := range entriesOf(o.values["iqns"]) {
+			p.initiators[iqn] = o
+		}
+	}
+}
+
+// findKnown collects what steps may refer to. A host that the plan removes is not among that.
+func (p *planner) findKnown(present []object) {
+	p.known = map[string]bool{}
+
+	for _, o := range present {
+		for _, group := range groupsOf(o) { // It may have lost its last member.
+			p.known[group.id()] = true
+		}
+	}
+
+	for _, o := range slices.Concat(slices.DeleteFunc(slices.Clone(present), p.isRemoved), p.file.objects) {
+		for i := range o.path {
+			p.known[o.path[:i+1].id()] = true
+		}
+	}
+}
+
 // inOrderOfSteps puts the mappings with a LUN number first, so that the cluster does not give that number to another.
+// It does the same with admins, so that the cluster has one at all times.
 func inOrderOfSteps(a, b object) int {
-	return cmp.Or(byKind(a, b), min(len(b.values["lun"]), 1)-min(len(a.values["lun"]), 1))
+	place := func(o object) int {
+		if o.values["lun"] != "" || o.values["role"] == "admin" {
+			return 0
+		}
+		return 1
+	}
+
+	return cmp.Or(byKind(a, b), place(a)-place(b))
 }
 
 // index returns the objects of a file by the ids of their paths, and reports those that exclude each other.
@@ -129,6 +178,10 @@ func (p *planner) index(objects []object) map[string]object {
 		switch o.name {
 		case "volume", "share":
 			claims = []string{"name " + strings.ToLower(o.path[1])}
+		case "host":
+			for _, iqn := range entriesOf(o.values["iqns"]) {
+				claims = append(claims, "initiator "+iqn)
+			}
 		case "map":
 			if lun, has := o.values["lun"]; has {
 				claims = append(claims, "LUN "+lun+" "+o.path[3])
@@ -137,7 +190,7 @@ func (p *planner) index(objects []object) map[string]object {
 
 		for _, claim := range claims {
 			if line, isTaken := taken[claim]; isTaken {
-				p.add(o.line, "%s %s: line %d has the same name or LUN", o.name, o.title(), line)
+				p.add(o.line, "%s %s: line %d has the same name, initiator or LUN", o.name, o.title(), line)
 			}
 			taken[claim] = o.line
 		}
@@ -158,11 +211,18 @@ func (p *planner) index(objects []object) map[string]object {
 // plan adds the steps for an object. top is the volume or share to which it belongs, or the object itself.
 func (p *planner) plan(o, top object) {
 	present, exists := p.present[o.path.id()]
-	step := Step{Kind: o.name, Name: o.title(), Result: Unchanged, path: o.path}
+	step := Step{Kind: o.name, Name: o.title(), Result: Unchanged, path: o.path, present: present.values,
+		awaitsInitiator: p.awaitsInitiator(o)}
 
 	step.Error = p.refusalOf(o, top)
 	if step.Error != nil {
 		step.Result = Refused
+		p.Steps = append(p.Steps, step)
+		return
+	}
+
+	if p.keepsOwnAddress(o) {
+		p.Notes = append(p.Notes, "The file names another cluster, so this one keeps its own virtual address.")
 		p.Steps = append(p.Steps, step)
 		return
 	}
@@ -187,9 +247,16 @@ func (p *planner) plan(o, top object) {
 	if !exists && o.name == "repository" && secrets["passphrase"] == "" {
 		p.Notes = append(p.Notes, "Backups in a new repository can only be restored with its recovery sheet: "+
 			"pmsapp repository show "+o.title()+" --sheet")
+		step.isNewRepository = true
 	}
 
-	if !exists {
+	if !exists && !o.isPermanent && (!o.isMadeOfKeys || len(differing) > 0) {
+		if o.name == "repository" {
+			p.added = append(p.added, o.path)
+		} else if step.isStorage() {
+			step.mayHaveData = p.added
+		}
+
 		add(Created, o.create)
 		step.needs = append(slices.Clip(step.needs), o.path)
 	}
@@ -249,6 +316,12 @@ func (p *planner) findMistakes(o object, isNew bool) (needs []path) {
 		}
 	}
 
+	if o.checkChange != nil && !isNew {
+		if err := o.checkChange(given, p.present[o.path.id()].values); err != nil {
+			report(err)
+		}
+	}
+
 	if o.needs != nil {
 		needs = o.needs(o)
 	}
@@ -259,138 +332,6 @@ func (p *planner) findMistakes(o object, isNew bool) (needs []path) {
 	}
 
 	return needs
-}
-
-// readSecrets returns the secrets that an object needs. A file may be missing if the cluster has the secret, because an
-// export writes no such files.
-func (p *planner) readSecrets(o, present object, exists bool) values {
-	secrets := values{}
-
-	for _, k := range o.keys {
-		file, isNamed := o.secrets[k.field]
-		if k.form != secret || !isNamed {
-			continue
-		}
-
-		if k.isInitial && exists {
-			p.Notes = append(p.Notes, fmt.Sprintf("The %s %s exists, so its %s is not compared with %s.", o.name,
-				o.title(), k.field, file))
-			continue
-		}
-
-		_, isStored := present.secrets[k.field]
-
-		switch text, err := p.readSecret(k.field, file); {
-		case isStored && errors.Is(err, fs.ErrNotExist):
-			p.Notes = append(p.Notes, fmt.Sprintf("%s does not exist, so %s of the %s %s is not compared.", file,
-				k.field, o.name, o.title()))
-		case err != nil:
-			p.add(o.line, "%s %s: %s: %w", o.name, o.title(), k.name(), err)
-		default:
-			secrets[k.field] = text
-		}
-	}
-
-	return secrets
-}
-
-// differences returns the keys for which the file has other values than the cluster, or than a new object would. It
-// also names a secret that the caller's role cannot compare, if there is one.
-func (p *planner) differences(o object, secrets values, present object, exists bool) (all []key, uncompared string) {
-	if exists && o.stored != nil {
-		o.values = o.stored(p, o)
-	}
-
-	for _, k := range o.keys {
-		if k.form != secret {
-			value, isNamed := o.values[k.field]
-			if isNamed && (!k.isSame(value, present.value(k)) || !exists && k.isRequired) {
-				all = append(all, k)
-			}
-			continue
-		}
-
-		text, isRead := secrets[k.field]
-
-		switch digest, isStored := present.secrets[k.field]; {
-		case !isRead || text == present.values[k.field]: // A URL that is no secret is described in full.
-		case isStored && digest == "":
-			uncompared = k.name()
-		case digest != p.site.Digest(text):
-			all = append(all, k)
-		}
-	}
-
-	return all, uncompared
-}
-
-// fill gives a step the changes of some keys and the values for its call, or refuses it.
-func (s *Step) fill(o object, secrets values, present object, keys []key) {
-	wanted := maps.Clone(o.values)
-	maps.Copy(wanted, secrets)
-
-	s.values = values{}
-	if s.call.replacesAll {
-		maps.Copy(s.values, present.values)
-		maps.Copy(s.values, wanted)
-	}
-
-	for _, k := range keys {
-		if kept := present.values[k.keeps]; len(entriesOf(kept)) > 0 {
-			s.values[k.keeps] = cmp.Or(wanted[k.keeps], kept)
-		}
-
-		for _, field := range append([]string{k.field}, k.sentWith...) {
-			if value, isNamed := wanted[field]; isNamed {
-				s.values[field] = value
-			}
-		}
-
-		change := Change{Key: k.name(), To: o.secrets[k.field]}
-		if k.form != secret {
-			change.To = k.text(wanted[k.field])
-		}
-		if k.form != secret && s.Result == Changed {
-			change.From = k.text(present.value(k))
-		}
-		s.Changes = append(s.Changes, change)
-
-		switch {
-		case s.call.send == nil:
-			s.Error = api.Errorf(api.ErrConflict.In(k.field), "correct the file, or use the single commands",
-				"%s of an existing %s cannot be changed by a file", k.name(), o.name)
-		case k.onlyGrows && numberIn(wanted[k.field]) < numberIn(present.value(k)):
-			s.Error = api.Errorf(api.ErrConflict.In(k.field), "correct the file", "a file never reduces %s", k.name())
-		}
-	}
-
-	if s.Error != nil {
-		s.Result = Refused
-	}
-}
-
-// findExtras lists an object of the cluster that the file lacks, or else its settings that the file does not name and
-// that somebody has chosen.
-func (p *planner) findExtras(o object) {
-	inFile, isInFile := p.wanted[o.path.id()]
-
-	switch {
-	case o.belongsTo.System != "":
-		return
-	case !isInFile && len(o.path) > 1:
-		p.Extras = append(p.Extras, Extra{Kind: o.name, Name: o.title()})
-		return
-	}
-
-	for _, k := range o.keys {
-		_, isNamed := inFile.values[k.field]
-		_, hasFile := inFile.secrets[k.field]
-		hasStandard := !k.isRequired && (k.standard != "" || !k.isStated)
-
-		if !isNamed && !hasFile && k.form != secret && hasStandard && o.value(k) != k.standard {
-			p.Extras = append(p.Extras, Extra{Kind: o.name, Name: o.title(), Key: k.name()})
-		}
-	}
 }
 
 // Count returns how many steps have one of the results.

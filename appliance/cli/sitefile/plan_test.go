@@ -108,9 +108,9 @@ func TestPlanListsWhatTheFileLacks(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	want := []Extra{{"timeouts", "", "hold_timeout"}, {"host", "esx1", ""}, {"export", "vm2", "initiators"},
-		{"map", "vm1: esx1", ""}, {"share", "docs", ""}, {"share-rule", "docs: 192.0.2.0/24", ""},
-		{"receiver", "mail", ""}}
+	want := []Extra{{Kind: "timeouts", Key: "hold_timeout"}, {Kind: "host", Name: "esx1"},
+		{Kind: "export", Name: "vm2", Key: "initiators"}, {Kind: "map", Name: "vm1: esx1"}, {Kind: "share", Name: "docs"},
+		{Kind: "share-rule", Name: "docs: 192.0.2.0/24"}, {Kind: "receiver", Name: "mail"}}
 	if diff := cmp.Diff(want, plan.Extras); diff != "" {
 		t.Errorf("the list differs (-want +got):\n%s", diff)
 	}
@@ -144,10 +144,11 @@ func TestEachKeyHasACallThatChangesIt(t *testing.T) {
 func TestEachSettingIsInTheFileOrHasAReason(t *testing.T) {
 	leftOut := strings.Fields(strings.Join([]string{
 		"login addresses host_timeouts profile timeouts user receiver repository", // They have keys of their own.
-		"pool_class home_address cables virtual_address ups",                      // They belong to the machines.
-		"token connectors disk_encryption key_server",                             // The cluster makes their secrets.
-		"certificate heartbeat catalog_copies",                                    // They are secrets as a whole.
-		"resync_paused declined",                                                  // They pass.
+		"home_address virtual_address ups heartbeat catalog_copies",               // So do these.
+		"pool_class cables",                           // They belong to the machines.
+		"token connectors disk_encryption key_server", // The cluster makes their secrets.
+		"certificate",                                 // It is a secret as a whole.
+		"resync_paused declined",                      // They pass.
 	}, " "))
 
 	for _, row := range settings.Table() {

@@ -10,7 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/pmsapp/pmsapp/internal/humanize"
-	"github.com/pmsapp/pmsapp/internal/textfile"
+	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 const (
@@ -24,10 +24,30 @@ const (
 	maxMergeDepth = 16
 	// maxMistakes is how many mistakes an error lists.
 	maxMistakes = 20
+	// format is the number of the only format that has one.
+	format = "1"
 )
 
 // File is a file of a site whose keys and values are valid.
-type File struct{ objects []object }
+type File struct {
+	objects   []object
+	hasFormat bool            // without a format number, a file removes nothing
+	isExact   bool            // see MakeExact
+	cluster   string          // the id that it names, or empty
+	sections  map[string]bool // the names of those that it has
+	// complete has the ids of the paths below which the file lists all objects: those of rules, maps and members, and
+	// those that have the word none.
+	complete map[string]bool
+}
+
+// MakeExact makes the file also remove the access and the settings that its sections lack. It fails for a file without
+// a format number.
+func (f *File) MakeExact() error {
+	f.isExact = f.hasFormat
+
+	return errorIf(!f.hasFormat, "a file without a format number removes nothing: check that it is complete, and add "+
+		"the line format: "+format)
+}
 
 // mistakes collects what is wrong with a file, so that one run reports it all.
 type mistakes []error
@@ -55,7 +75,7 @@ func Read(from io.Reader) (File, error) {
 		return File{}, fmt.Errorf("it is larger than %s: is it the right file?", humanize.Size(maxBytes))
 	}
 
-	text, err := textfile.Decode(b)
+	text, err := decodeText(b)
 	if err != nil {
 		return File{}, err
 	}
@@ -69,8 +89,8 @@ func Read(from io.Reader) (File, error) {
 		return File{}, syntaxError(err)
 	}
 
-	r := &reader{}
-	r.read(nil, document.Content[0], 1)
+	r := &reader{sections: map[string]bool{}, complete: map[string]bool{}}
+	r.readEntries(object{}, r.readHeader(r.entries(document.Content[0], 0)))
 
 	for {
 		if err := decoder.Decode(&second); errors.Is(err, io.EOF) {
@@ -81,10 +101,6 @@ func Read(from io.Reader) (File, error) {
 			r.add(second.Line, "a second document begins here, but a site has only one")
 		}
 	}
-}
-
-func syntaxError(err error) error {
-	return fmt.Errorf("%w (this is not valid YAML: look for tabs, non-breaking spaces and missing quotes)", err)
 }
 
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }
@@ -169,17 +185,87 @@ func (r *reader) items(n *yaml.Node) (all []*yaml.Node) {
 	return all
 }
 
+// readHeader reads the keys that describe the file itself, and returns its sections. A key that begins with x- is a
+// place for anchors.
+func (r *reader) readHeader(all []entry) (sections []entry) {
+	for _, e := range all {
+		var err error
+
+		switch {
+		case e.name == "format":
+			r.hasFormat = true
+			_, err = key{parse: parseFormat}.read(e.value)
+		case e.name == "cluster":
+			r.cluster, err = key{parse: parseClusterID}.read(e.value)
+		case !strings.HasPrefix(e.name, "x-"):
+			r.sections[e.name] = true
+			sections = append(sections, e)
+		}
+
+		if err != nil {
+			r.add(e.line, "%s: %w", e.name, err)
+		}
+	}
+
+	return sections
+}
+
+func parseFormat(text string) (string, error) {
+	return text, errorIf(text != format, "this program knows only the format "+format+": use a newer one")
+}
+
+func parseClusterID(text string) (string, error) {
+	id, err := ids.Parse(text)
+	if err != nil {
+		return "", fmt.Errorf("%.40q is no id of a cluster: pmsapp site export prints it", text)
+	}
+
+	return ids.Cluster(id).String(), nil
+}
+
+// isWord tells whether a node is a word such as none. With the tag !!str it is a text.
+func isWord(n *yaml.Node, word string) bool {
+	return word != "" && n.Kind == yaml.ScalarNode && n.Style&yaml.TaggedStyle == 0 && n.Value == word
+}
+
 // read reads the mapping at a path, and all below it.
 func (r *reader) read(at path, n *yaml.Node, line int) {
 	o := object{kind: kindAt(at), path: at, values: values{}, secrets: map[string]string{}, line: line}
+	isSection, hasName := len(at) == 1 && o.kind == nil, o.kind != nil && o.pattern[len(at)-1] == anyName
+
+	if isWord(n, none) {
+		if o.kind != nil && (o.isPermanent || (hasName && o.remove.send == nil)) {
+			r.add(line, "%s %s: a file never removes that", o.name, o.title())
+		}
+
+		r.complete[at.id()] = !isSection
+		return
+	}
+
+	entries := r.entries(n, 0)
+	if len(entries) == 0 && r.hasFormat && !hasName {
+		r.add(line, "%s: it is empty: write none, or remove the key to leave it as it is", at[len(at)-1])
+	}
+
+	if o.kind != nil {
+		r.objects = append(r.objects, o)
+	} else if !isSection && at[0] != "pools" {
+		r.complete[at.id()] = r.hasFormat || len(entries) > 0
+	}
+
+	r.readEntries(o, entries)
+}
+
+// readEntries reads the keys of an object, and the objects below its path. The object may have no kind.
+func (r *reader) readEntries(o object, entries []entry) {
+	at := o.path
 
 	var keys []key
 	if o.kind != nil {
 		keys = o.keys
-		r.objects = append(r.objects, o)
 	}
 
-	for _, e := range r.entries(n, 0) {
+	for _, e := range entries {
 		below := at.child(e.name)
 
 		if i := slices.IndexFunc(keys, func(k key) bool { return k.name() == e.name }); i >= 0 {
@@ -217,79 +303,4 @@ func keysAt(at path, keys []key) (names []string) {
 	}
 
 	return slices.Compact(names)
-}
-
-func (r *reader) readValue(o object, k key, n *yaml.Node) (err error) {
-	if o.values[k.field]+o.secrets[k.field] != "" {
-		return fmt.Errorf("%s and %[1]s_file exclude each other", k.field)
-	}
-
-	switch k.form {
-	case secret:
-		o.secrets[k.field], err = k.read(n)
-	case list:
-		o.values[k.field], err = r.readList(k, n)
-	case table:
-		o.values[k.field], err = r.readTable(n)
-	default:
-		o.values[k.field], err = k.read(n)
-	}
-
-	return err
-}
-
-var errEmpty = errors.New("it is empty: give it a value, or remove the key to leave the setting as it is")
-
-// read takes a scalar as the text that was typed, so YAML's guesses of its type do not matter.
-func (k key) read(n *yaml.Node) (string, error) {
-	switch {
-	case n.Kind != yaml.ScalarNode:
-		return "", errors.New("expected a single value")
-	case !strings.HasPrefix(n.ShortTag(), "!!") || n.ShortTag() == "!!binary":
-		return "", fmt.Errorf("the tag %.40s is not supported", n.ShortTag())
-	case isNull(n) || textfile.IsBlank(n.Value) && !k.mayBeEmpty:
-		return "", errEmpty
-	case k.parse == nil:
-		return n.Value, nil
-	}
-
-	return k.parse(strings.TrimSpace(n.Value))
-}
-
-func (r *reader) readList(k key, n *yaml.Node) (string, error) {
-	var all []string
-	seen := map[string]bool{}
-
-	for _, item := range r.items(n) {
-		value, err := k.read(item)
-		if err != nil {
-			return "", err
-		}
-
-		if !seen[value] {
-			seen[value] = true
-			all = append(all, value)
-		}
-	}
-
-	if len(all) == 0 {
-		return "", errEmpty
-	}
-
-	return asJSON(all), nil
-}
-
-func (r *reader) readTable(n *yaml.Node) (_ string, err error) {
-	if isNull(n) {
-		return "", errEmpty
-	}
-
-	all := map[string]string{}
-	for _, e := range r.entries(n, 0) {
-		if all[e.name], err = (key{mayBeEmpty: true}).read(e.value); err != nil {
-			return "", fmt.Errorf("%.80q: %w", e.name, err)
-		}
-	}
-
-	return asJSON(all), nil
 }

@@ -26,10 +26,14 @@ volumes:
 
 // describe returns the description of a cluster that has exactly what a file has.
 func describe(f File) (d api.SiteDescription) {
+	d.Cluster = strings.Repeat("1", 32)
+
 	for _, o := range f.objects {
 		described := api.SiteObject{Path: o.path, Values: o.values, Secrets: map[string]string{}}
 		for field, file := range o.secrets {
-			described.Secrets[field] = d.Digest("content of " + file)
+			if file != "" {
+				described.Secrets[field] = d.Digest("content of " + file)
+			}
 		}
 		d.Objects = append(d.Objects, described)
 	}
@@ -62,6 +66,8 @@ func TestFileMeansTheSameHoweverItIsSaved(t *testing.T) {
 		"trailing blanks":  strings.ReplaceAll(sample, "\n", "  \n\n"),
 		"other spellings": strings.NewReplacer("1G", "1024 MiB", "true", "Yes", "3", "'03'",
 			"[iqn.2026-11.example:esx1]", "IQN.2026-11.example:ESX1").Replace(sample),
+		"YAML 1.2":  "# a site\n%YAML 1.2\n---\n" + sample,
+		"anchors":   "x-defaults: &small {size: 1G}\n" + strings.Replace(sample, "size: 1G", "<<: *small", 1),
 		"merge key": strings.Replace(sample, "size: 1G", "<<: {size: 1G, note: overridden}", 1),
 	} {
 		if diff := cmp.Diff(describe(mustRead(t, sample)), describe(mustRead(t, text))); diff != "" {
@@ -90,6 +96,17 @@ func TestMistakeIsReportedWithItsLine(t *testing.T) {
 		"hosts:\n  a:\n    addresses: []":                       "line 3: addresses: it is empty",
 		"hosts:\n  a:\n    chap_user: ''":                       "line 3: chap_user: it is empty",
 		"hosts:\n  a:\n    chap_secret: SECRET":                 `line 3: unknown key "chap_secret"`,
+		"volumes:\n  a:\n    size: 1024":                        `line 3: size: "1024" has no unit`,
+		"settings:\n  resync_limit: 100":                        `line 2: resync_limit: "100" has no unit`,
+		"volumes:\n  a:\n    note: M\xfcller":                   "line 3: it is not UTF-8",
+		"format: 2":                                             "line 1: format: this program knows only",
+		"cluster: main":                                         "line 1: cluster: ",
+		"format: 1\nusers:":                                     "line 2: users: it is empty",
+		"format: 1\nshares: {a: {rules: {}}}":                   "line 2: rules: it is empty",
+		"format: 1\nvolumes: {a: {export: }}":                   "line 2: export: it is empty",
+		"format: 1\nvolumes: {a: {note: ''}}":                   "line 2: note: it is empty",
+		"format: 1\nvolumes: {a: {labels: {}}}":                 "line 2: labels: it is empty",
+		"format: 1\nvolumes: {a: none}":                         "line 2: volume a: a file never removes that",
 		"timeouts:\n  hold_timeout: 1s":                         "line 2: hold_timeout: 1s is not",
 		"receivers:\n  a:\n    url: https://example.com/SECRET": "line 3: url: it takes only a server",
 	} {
@@ -114,6 +131,7 @@ func TestAliasesCannotMultiplyTheWork(t *testing.T) {
 // FuzzRead checks that a cluster which has what a valid file says is exported to a file that plans no change.
 func FuzzRead(f *testing.F) {
 	f.Add(sample)
+	f.Add("format: 1\nheartbeat: none\nvolumes: {a: {size: 1536B, note: !!str none, maps: none, labels: none}}")
 	f.Add("volumes: {'010': {size: 1G, note: \"a\\r\\n b \", labels: {'<<': '~', 'null': '1:30'}}}")
 	f.Add("shares: {s: {size: 1G, mode: 0750, owner: '1:2', rules: {'10.0.*.*': {squash: none}}}}")
 	f.Add("schedules: {s: {volumes: '*', every: 1w, at: '2:30'}}\ntimeouts: {hold_timeout: 1m}")
@@ -133,9 +151,6 @@ func FuzzRead(f *testing.F) {
 		exported, err := Write(site)
 		if err != nil {
 			t.Fatal(err)
-		}
-		if string(exported) == heading {
-			return
 		}
 
 		plan, err := mustRead(t, string(exported)).Compare(site, noSecrets)
@@ -176,5 +191,33 @@ func TestModeThatAnsibleHasMadeDecimalIsRefused(t *testing.T) {
 		if got, err := parseMode(showMode(octal)); err != nil || got != octal {
 			t.Fatalf("expected the exported mode %s to be read again, got %s and %v", octal, got, err)
 		}
+	}
+}
+
+func TestJSONWithEscapesIsRead(t *testing.T) {
+	f := mustRead(t, `{"volumes": {"a": {"note": "a\/b \ud83d\ude00 \\ud83d"}}}`)
+
+	if got, want := f.objects[0].values["note"], `a/b 😀 \ud83d`; got != want {
+		t.Errorf("expected the note %q, got %q", want, got)
+	}
+}
+
+func TestExportQuotesWhatOtherReadersTakeForNumbersOrDates(t *testing.T) {
+	for _, text := range []string{"12:30:45.5", "1:30", "1_000", "-1:30", "0x_1f", "2026-1-5 10:00:00 -5", "1_0.5"} {
+		exported, err := Write(describe(mustRead(t, fmt.Sprintf("volumes: {a: {labels: {k: %q}}}", text))))
+		if want := fmt.Sprintf("k: %q", text); err != nil || !strings.Contains(string(exported), want) {
+			t.Errorf("expected %s in the export, got %v and\n%s", want, err, exported)
+		}
+	}
+}
+
+func TestTextNoneSurvivesAnExport(t *testing.T) {
+	exported, err := Write(describe(mustRead(t, "volumes: {a: {note: none}}")))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if got := mustRead(t, string(exported)).objects[0].values["note"]; got != "none" {
+		t.Errorf("expected the note none, got %q from\n%s", got, exported)
 	}
 }

@@ -23,7 +23,7 @@ const heading = "# A site of pmsApp, for pmsapp site diff and pmsapp site apply.
 func objectsOf(d api.SiteDescription) ([]object, error) {
 	var all []object
 
-	for _, described := range d.Objects {
+	for _, described := range slices.Concat(d.Objects, d.Infrastructure) {
 		o := object{kind: kindAt(described.Path), path: slices.Clone(described.Path), values: values{},
 			secrets: described.Secrets, belongsTo: described.BelongsTo}
 		if o.kind == nil {
@@ -66,30 +66,25 @@ func Write(d api.SiteDescription) ([]byte, error) {
 		return nil, err
 	}
 
-	root := &yaml.Node{Kind: yaml.MappingNode}
-	mappings := map[string]*yaml.Node{"": root}
-
-	for _, o := range objects {
-		content := o.nodes()
-		if o.belongsTo.System != "" || len(content) == 0 {
-			continue
+	root := newTree()
+	for _, k := range kinds() {
+		if !slices.Contains(d.Withheld, k.pattern[0]) && !k.isPermanent && (!k.isInfrastructure || d.Cluster != "") {
+			root.at(k.pattern[:1])
 		}
 
-		parent := root
-		for i, name := range o.path {
-			id := o.path[:i+1].id()
-			if mappings[id] == nil {
-				mappings[id] = &yaml.Node{Kind: yaml.MappingNode}
-				parent.Content = append(parent.Content, textNode(name), mappings[id])
+		for _, o := range objects {
+			if o.kind == k && o.belongsTo.System == "" {
+				root.add(o)
 			}
-			parent = mappings[id]
 		}
-
-		parent.Content = append(parent.Content, content...)
 	}
 
-	file := bytes.NewBufferString(heading)
-	for section := range slices.Chunk(root.Content, 2) {
+	file := bytes.NewBufferString(heading + "format: " + format + "\n")
+	if d.Cluster != "" {
+		fmt.Fprintf(file, "cluster: %q\n", d.Cluster)
+	}
+
+	for section := range slices.Chunk(root.finished(), 2) {
 		file.WriteString("\n")
 
 		encoder := yaml.NewEncoder(file)
@@ -104,17 +99,65 @@ func Write(d api.SiteDescription) ([]byte, error) {
 	return file.Bytes(), nil
 }
 
-// nodes returns the keys and the values that an export has for an object of the cluster.
+// tree has the mappings of a file, by the ids of their paths.
+type tree map[string]*yaml.Node
+
+func newTree() tree { return tree{"": {Kind: yaml.MappingNode}} }
+
+// at returns the mapping at a path, which it adds if that is new.
+func (t tree) at(p path) *yaml.Node {
+	if t[p.id()] == nil {
+		t[p.id()] = &yaml.Node{Kind: yaml.MappingNode}
+
+		parent := t.at(p[:len(p)-1])
+		parent.Content = append(parent.Content, textNode(p[len(p)-1]), t[p.id()])
+	}
+
+	return t[p.id()]
+}
+
+// add adds an object, and a place for each kind of object below it.
+func (t tree) add(o object) {
+	content := o.nodes()
+	if len(content) == 0 {
+		return
+	}
+
+	mapping := t.at(o.path)
+	mapping.Content = append(mapping.Content, content...)
+
+	for _, k := range kinds() {
+		if len(k.pattern) > len(o.path) && k.leadsTo(o.path) {
+			t.at(o.path.child(k.pattern[len(o.path)]))
+		}
+	}
+}
+
+// finished puts the word none into each place that has stayed empty, and returns the names and values of the sections.
+func (t tree) finished() []*yaml.Node {
+	for id, mapping := range t {
+		if id != "" && len(mapping.Content) == 0 {
+			*mapping = *textNode(none)
+		}
+	}
+
+	return t[""].Content
+}
+
+// nodes returns the keys and the values that an export has for an object of the cluster. It states a key even if that
+// has its standard value, so that a later change of it is a difference.
 func (o object) nodes() (content []*yaml.Node) {
 	for _, k := range o.keys {
 		_, hasSecret := o.secrets[k.field]
 		value := o.value(k)
 
-		switch {
+		switch isStandard := value == k.standard; {
 		case k.form == secret && hasSecret && value == "":
-			file := fmt.Sprintf("secrets/%s-%s.%s", o.name, o.path[1], k.field)
-			content = append(content, textNode(k.name()), textNode(file))
-		case k.form != secret && value != "" && (k.isStated || value != k.standard):
+			name := strings.Join(append([]string{o.name}, o.path[1:min(2, len(o.path))]...), "-")
+			content = append(content, textNode(k.name()), textNode("secrets/"+name+"."+k.field))
+		case isStandard && k.none != "" && strings.HasPrefix(o.values["address"], k.scheme):
+			content = append(content, textNode(k.name()), textNode(k.none))
+		case k.form != secret && value != "" && !(isStandard && k.isQuiet):
 			content = append(content, textNode(k.name()), k.node(value))
 		}
 	}
@@ -124,8 +167,9 @@ func (o object) nodes() (content []*yaml.Node) {
 
 var (
 	numberOrFlag = regexp.MustCompile(`^(0|[1-9]\d*|true|false)$`)
-	// Readers of YAML 1.1, such as Ansible, take these for flags and for numbers in base 60.
-	ambiguous = regexp.MustCompile(`^(?i:y|n|yes|no|on|off|\d+(:\d+)+|<<|=)$`)
+	// Readers of YAML 1.1, such as Ansible, take these for flags, numbers (also in base 60) and dates.
+	ambiguous = regexp.MustCompile(`^(?i:y|n|yes|no|on|off|<<|=|\d{4}-\d\d?-\d\d?([t ].*)?|` +
+		`[-+]?([\d_]+(:\d+)*(\.[\d_]*)?|\.[\d_]+)(e[-+]?\d+)?|[-+]?0[bx][\da-f_]+)$`)
 )
 
 func textNode(text string) *yaml.Node {
@@ -159,6 +203,9 @@ func (k key) node(value string) *yaml.Node {
 		}
 		return n
 
+	case text == k.none: // It is a text here, and not the word.
+		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: text, Style: yaml.TaggedStyle}
+
 	case k.field == "ca":
 		return &yaml.Node{Kind: yaml.ScalarNode, Value: text, Style: yaml.LiteralStyle}
 
@@ -173,6 +220,8 @@ func (k key) node(value string) *yaml.Node {
 // text returns a value as people read it.
 func (k key) text(value string) string {
 	switch {
+	case k.none != "" && value == k.standard:
+		return k.none
 	case k.form == list:
 		return strings.Join(entriesOf(value), ", ")
 	case k.show != nil && value != "":

@@ -143,4 +143,5 @@ export const readOnlyChanges = [
   'POST /v1/login/second-factor',
   'POST /v1/login/second-factor/key',
   'POST /v1/login/second-factor/remove',
+  'POST /v1/rehearsal',
 ]

@@ -1,0 +1,76 @@
+package requests
+
+import (
+	"context"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests/grants"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/rehearsal"
+)
+
+// RefuseHarms returns an error if a command would do harm that the call of ctx has not accepted. Propose calls it for
+// every command. A method that locks hosts out before it proposes its command must also call it before the lockout. So
+// this is where a rehearsal ends: it gets the catalog's refusal, or else ErrRehearsed.
+func (p Proposer) RefuseHarms(ctx context.Context, command catalog.Body) error {
+	if rehearsal.IsOn(ctx) {
+		if err := p.Cluster.State().DryRun(time.Now(), command); err != nil {
+			return err
+		}
+	}
+
+	if err := p.refuseFileStep(ctx, command); err != nil {
+		return err
+	}
+
+	if err := p.refuseEffects(ctx, command); err != nil {
+		return err
+	}
+
+	return rehearsal.Stop(ctx)
+}
+
+// refuseFileStep applies the rules that hold only for a step of a site's file.
+func (p Proposer) refuseFileStep(ctx context.Context, command catalog.Body) error {
+	if _, isStep := api.FileStepOf(ctx); !isStep {
+		return nil
+	}
+
+	before := p.Cluster.State()
+	after, err := before.After(time.Now(), command)
+	if err != nil {
+		return nil // The catalog is going to refuse the command, and says why.
+	}
+
+	if err := grants.RefuseLossOfLastAdmin(before, after); err != nil {
+		return err
+	}
+
+	// The refusal also names the other harms, such as the hosts that are connected.
+	harms := grants.HarmsOfFileStep(before, after)
+	if err := api.RefuseHarms(ctx, harms...); err == nil {
+		return nil
+	}
+
+	return api.RefuseHarms(ctx, append(api.HarmsIn(p.refuseEffects(ctx, command)), harms...)...)
+}
+
+// withRevocations adds the record of the access that a caller's command removes. What plugins remove is in no file.
+func (p Proposer) withRevocations(ctx context.Context, c catalog.Command) catalog.Command {
+	before, who := p.Cluster.State(), api.CallerOf(ctx)
+	if who.Name == "" || who.IsPlugin() || before.MayWrite(catalog.RevocationsSince) != nil {
+		return c
+	}
+
+	after, err := before.After(time.Now(), c.Body)
+	if err != nil {
+		return c // The catalog is going to refuse it.
+	}
+
+	if record, isAny := grants.Revoked(before, after); isAny {
+		c.Body = followedBy(c.Body, record)
+	}
+
+	return c
+}

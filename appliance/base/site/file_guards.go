@@ -1,0 +1,127 @@
+package site
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// maxListedRuns is for how many commands the names in the repositories are kept.
+const maxListedRuns = 4
+
+// FileGuards finds the harms of a file's steps that a command of the catalog does not show. Its methods are safe for
+// concurrent use.
+type FileGuards struct {
+	State   func() *catalog.State
+	Backups func(context.Context, api.BackupsQuery) (api.BackupList, error)
+
+	mu       sync.Mutex // guards listings
+	listings []listing  // the oldest first
+}
+
+// listing is what the repositories had at the first new volume of a command. Listing them takes seconds.
+type listing struct {
+	key        string
+	repository map[string]string // by the name of a volume in lower case
+	unread     []string
+}
+
+// All returns the guards.
+func (g *FileGuards) All() []api.Guard {
+	return []api.Guard{
+		api.NewGuard(api.CreateVolumeEndpoint, g.harmsOfEmptyVolume),
+		api.NewGuard(api.CreateShareEndpoint, g.harmsOfEmptyVolume),
+		api.NewGuard(api.SetHeartbeatEndpoint, func(ctx context.Context, _ api.Input[api.None, api.NewHeartbeat]) []api.Harm {
+			return g.harmsOnOtherCluster(ctx, "the heartbeat of this one would hide an outage of that one")
+		}),
+		api.NewGuard(api.SetCatalogCopiesEndpoint,
+			func(ctx context.Context, _ api.Input[api.None, api.SetCatalogCopies]) []api.Harm {
+				return g.harmsOnOtherCluster(ctx, "copies of this one's catalog would lie among those of that one")
+			}),
+	}
+}
+
+func (g *FileGuards) harmsOnOtherCluster(ctx context.Context, effect string) []api.Harm {
+	step, _ := api.FileStepOf(ctx)
+	if step.Cluster == "" || step.Cluster == g.State().Cluster.String() {
+		return nil
+	}
+
+	return []api.Harm{{Kind: api.ReducesProtection, Text: "the file names another cluster, and " + effect}}
+}
+
+// harmsOfEmptyVolume objects to a new volume whose name has data in the trash or in a repository, or may have.
+func (g *FileGuards) harmsOfEmptyVolume(ctx context.Context, in api.Input[api.None, api.NewVolume]) []api.Harm {
+	st, name := g.State(), in.Body.Name
+
+	step, isStep := api.FileStepOf(ctx)
+	if _, exists := st.VolumeNamed(name); !isStep || exists || api.Accepts(ctx, api.EmptyVolume) {
+		return nil
+	}
+
+	harm := func(format string, a ...any) []api.Harm {
+		text := name + " would be created empty, although " + fmt.Sprintf(format, a...)
+		return []api.Harm{{Kind: api.EmptyVolume, Text: text, Volumes: []string{name}}}
+	}
+
+	for _, t := range st.AllTrash() {
+		if t.Volume.Hidden == nil && catalog.SameName(t.Volume.Name, name) {
+			return harm("the trash has its data: pmsapp volume restore %s brings that back", t.Volume.Name)
+		}
+	}
+
+	found := g.listingFor(ctx, st, step.Run)
+	if repository, has := found.repository[strings.ToLower(name)]; has {
+		return harm("the repository %s has its data: pmsapp backup restore %s latest --from %[1]s brings that back, "+
+			"and pmsapp backup restore --all --from %[1]s the whole site", repository, name)
+	}
+
+	if len(found.unread) > 0 {
+		return harm("the repository %s may have its data for pmsapp backup restore, and cannot be read now",
+			found.unread[0])
+	}
+
+	return nil
+}
+
+func (g *FileGuards) listingFor(ctx context.Context, st *catalog.State, run string) listing {
+	repositories := st.RepositoriesByName()
+
+	found := listing{key: run, repository: map[string]string{}}
+	for _, r := range repositories {
+		found.key += " " + r.ID.String()
+	}
+
+	g.mu.Lock()
+	known := slices.Clone(g.listings)
+	g.mu.Unlock()
+
+	if i := slices.IndexFunc(known, func(l listing) bool { return l.key == found.key }); i >= 0 {
+		return known[i]
+	}
+
+	for _, r := range repositories {
+		list, err := g.Backups(ctx, api.BackupsQuery{Repository: r.Name})
+		for _, b := range list.Backups {
+			if b.Gone { // Otherwise the volume is here, under another name.
+				found.repository[strings.ToLower(b.Volume)] = r.Name
+			}
+		}
+
+		// One of this cluster's own removable disks is away on most days.
+		if (err != nil || len(list.Silent) > 0) && (!r.Removable || r.ReadOnly) {
+			found.unread = append(found.unread, r.Name)
+		}
+	}
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.listings = append(g.listings[max(0, len(g.listings)-maxListedRuns+1):], found)
+
+	return found
+}

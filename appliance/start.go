@@ -337,6 +337,7 @@ func (n *node) openAdmin(context.Context) (err error) {
 	n.api.ConfirmRefusals(n.cluster.VerifyLeader)
 	n.api.AuditTo(n.auditLog)
 	n.api.RecordCalls(n.requests)
+	n.api.KeepTasks(n.tasks)
 	n.api.Own(admintoken.NewNodeToken(n.cluster, n.cfg.State, n.log))
 	n.api.Metrics(metrics.Handler(n.cfg.Name, n.admin, &n.io, version.Short(), n.log))
 	page, err := web.New(n.api)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/access/accounts"
 	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
@@ -32,7 +33,9 @@ func (n *node) connectMonitor() {
 		Cluster: n.cluster, Requests: n.requests, Counts: &n.io, Recent: n.recentLog, Log: n.log,
 		Now: n.clusterTime.Date, Steady: n.clusterTime.Now, Witness: n.id.witness})
 
-	n.tasks = monitor.TaskList{State: n.cluster.State, Volumes: n.volumeTasks, Subjects: n.registry.Tasks}
+	n.tasks = monitor.TaskList{State: n.cluster.State, Volumes: n.volumeTasks, Subjects: n.registry.Tasks,
+		Outcome: n.registry.Outcome, Leads: base.Leading(n.cluster), Propose: n.cluster.Propose,
+		AuditEntry: n.auditLog.Submission, Event: accounts.EventOf}
 }
 
 func (n *node) connectorCalls() connectors.Calls {

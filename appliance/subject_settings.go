@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/appliance/nodes"
 	"github.com/pmsapp/pmsapp/appliance/storage"
 	"github.com/pmsapp/pmsapp/appliance/volumes"
@@ -69,6 +70,9 @@ func (a settingsNode) VolumeChanged(ctx context.Context, id ids.Volume, changed 
 			m := a.mirrorOf(id)
 			return m == nil || m.Geometry().Volatile == (durability == api.Memory)
 		})
+	}
+	if _, is := changed["class"]; is {
+		task.NoteClassMove(ctx, a.finder.Cluster.State(), id)
 	}
 	if _, is := changed["server"]; is {
 		return a.volumes.AwaitChosenServer(ctx, id)

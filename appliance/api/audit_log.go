@@ -77,7 +77,7 @@ func (c call) describeCall(r *http.Request, body []byte, name func(id string) st
 		if inBody, ok := strings.CutPrefix(key, "."); ok {
 			v = auditValue(inBody, fields[inBody])
 		}
-		if _, err := ids.Parse(v); err == nil && key != "session" {
+		if _, err := ids.Parse(v); (err == nil && key != "session") || key == "id" {
 			return name(v)
 		}
 		return v

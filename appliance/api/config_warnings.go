@@ -31,10 +31,12 @@ const (
 // maxConfigWarnings is the maximum number of configuration warnings in one response.
 const maxConfigWarnings = 16
 
-// withConfigWarnings describes an extra key, with configuration warnings, that the response to any modifying call may
-// contain.
-type withConfigWarnings struct {
-	Doubts []ConfigWarning `json:"doubts"`
+// extraKeys describes the extra keys that the response to any modifying call may contain.
+type extraKeys struct {
+	Doubts []ConfigWarning `json:"doubts,omitempty"`
+	// Task is the id of the task that the call has begun, for GET /v1/tasks/ID.
+	Task  string   `json:"task,omitempty"`
+	Tasks []string `json:"tasks,omitempty"` // takes the place of Task if the call has begun several
 }
 
 // addingConfigWarnings wraps the handler of a call, so that the response includes the configuration warnings that the
@@ -69,8 +71,8 @@ func addConfigWarnings(answer any, warnings []ConfigWarning) any {
 	if len(warnings) == 0 {
 		return answer
 	}
-	var keys map[string]json.RawMessage
-	if b, err := json.Marshal(answer); err != nil || json.Unmarshal(b, &keys) != nil || keys == nil {
+	keys := membersOf(answer)
+	if keys == nil {
 		return answer
 	}
 	var report []string
@@ -89,14 +91,32 @@ func addConfigWarnings(answer any, warnings []ConfigWarning) any {
 // does not prevent the change. OnDoubt must be called before the client is used.
 func (c *Client) OnDoubt(f func(ConfigWarning)) { c.onConfigWarning = f }
 
-// reportConfigWarnings passes the configuration warnings in a response to the function that OnDoubt has set.
-func (c *Client) reportConfigWarnings(method string, answer []byte) {
-	var d withConfigWarnings
-	// A list has no warnings.
-	if c.onConfigWarning == nil || method == http.MethodGet || json.Unmarshal(answer, &d) != nil {
+// membersOf returns the members of an answer, or nil if it is no JSON object.
+func membersOf(answer any) (keys map[string]json.RawMessage) {
+	if b, err := json.Marshal(answer); err == nil {
+		_ = json.Unmarshal(b, &keys)
+	}
+
+	return keys
+}
+
+// reportExtraKeys passes the configuration warnings and the tasks in a response to the functions that OnDoubt and
+// OnTask have set.
+func (c *Client) reportExtraKeys(method string, answer []byte) {
+	var extra extraKeys
+	if method == http.MethodGet || json.Unmarshal(answer, &extra) != nil { // A list has no extra keys.
 		return
 	}
-	for _, one := range d.Doubts {
-		c.onConfigWarning(one)
+
+	for _, one := range extra.Doubts {
+		if c.onConfigWarning != nil {
+			c.onConfigWarning(one)
+		}
+	}
+
+	for _, id := range append(extra.Tasks, extra.Task) {
+		if c.onTask != nil && id != "" {
+			c.onTask(id)
+		}
 	}
 }

@@ -91,6 +91,7 @@ const (
 	ReasonChecksumMismatch = fault.ChecksumMismatch
 	ReasonCodeNeeded       = fault.CodeNeeded
 	ReasonEnrolmentNeeded  = fault.EnrolmentNeeded
+	ReasonGone             = fault.Gone
 	ReasonHarm             = fault.Harm
 	ReasonInProgress       = fault.InProgress
 	ReasonLastCopy         = fault.LastCopy

@@ -94,7 +94,7 @@ func (s *Server) withCallRecord(c call) handler {
 		}
 
 		if err != nil {
-			s.auditFailure(ctx, c, body, c.auditEntry(r, body, s.volumeNames(ctx)), err)
+			s.auditFailure(ctx, c, body, c.auditEntry(r, body, s.auditNames(ctx)), err)
 			return nil, err
 		}
 

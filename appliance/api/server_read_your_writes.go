@@ -21,7 +21,8 @@ func (s *Server) withFreshView(c call) handler {
 		}
 
 		answer, err := c.do(ctx, r, request, body)
-		if c.at == leader && errors.Is(err, ErrNotFound) && s.verifyLeader != nil && !s.verifyLeader(ctx) {
+		needsProof := c.at == leader && errors.Is(err, ErrNotFound) && !s.standsIn(c)
+		if needsProof && s.verifyLeader != nil && !s.verifyLeader(ctx) {
 			return nil, Errorf(ErrNoLeader, "repeat the call in a few seconds", "the leader has changed")
 		}
 

@@ -2,16 +2,17 @@ package api
 
 import "context"
 
-// Task is long-running work, which continues when the leader changes. A task that has ended is removed from the list.
-// Its result then appears in the volume's state, or in the event log.
+// Task is long-running work, which continues when the leader changes. A task that has ended leaves the list, and
+// GET /v1/tasks/ID has its result.
 type Task struct {
-	ID     string `json:"id"`     // stays the same as long as the task lasts
+	ID     string `json:"id"`
 	Kind   string `json:"kind"`   // such as "resync", "move" or "scrub"; GET /v1/task-kinds lists all
 	Volume string `json:"volume"` // the volume's name
 	Node   string `json:"node,omitempty"`
 	From   string `json:"from,omitempty"` // for a move: the node whose replica is removed when the new one is in sync
 	Pool   string `json:"pool,omitempty"` // for a move within the node: the path of the new pool
-	// State is "running", "waiting" or "failed". The field Why gives the reason.
+	// State is "running", "waiting" or "failed" and, once the task has ended, "done", "failed" or "cancelled". Only
+	// "done" is a success. The field Why gives the reason.
 	State string `json:"state"`
 	Why   string `json:"why,omitempty"`
 	Done  int64  `json:"done"` // how many bytes are done, of Total
@@ -22,13 +23,20 @@ type Task struct {
 	Request string `json:"request,omitempty"`
 
 	// Title names the task for people, as in "backup of vm1 to offsite". This field and the following ones are set only
-	// if the query has all=1.
+	// if the query has all=1, or if the task is read by its id.
 	Title      string `json:"title,omitempty"`
 	Repository string `json:"repository,omitempty"`
 	Job        string `json:"job,omitempty"` // the id under /v1/backup-jobs, if the task is such a job
 	// Retrying is for tasks that work on a backup repository. It says that the last attempt has failed, and that the
 	// task waits for the next attempt.
 	Retrying bool `json:"retrying,omitempty"`
+	// Ended says that State is final. A failed task that has not ended is tried again.
+	Ended bool `json:"ended,omitempty"`
+	// Blocked says that the task cannot go on until somebody removes the obstacle in Why.
+	Blocked     bool `json:"blocked,omitempty"`
+	Cancellable bool `json:"cancellable,omitempty"` // DELETE /v1/tasks/ID can stop it
+	// Emptying is the outcome of the latest step of a removal or a replacement, if it is known.
+	Emptying *Emptying `json:"emptying,omitempty"`
 }
 
 // The kinds of tasks.
@@ -75,15 +83,17 @@ func TaskKinds() []string {
 
 // The states of tasks.
 const (
-	TaskRunning = "running"
-	TaskWaiting = "waiting"
-	TaskFailed  = "failed"
+	TaskRunning   = "running"
+	TaskWaiting   = "waiting"
+	TaskFailed    = "failed"
+	TaskDone      = "done"
+	TaskCancelled = "cancelled"
 )
 
 // tasksQuery is the query of GET /v1/tasks.
 type tasksQuery struct {
 	Page
-	All bool `query:"all"` // list all long-running work, also backups, replacements and maintenance; not for plugins
+	All bool `query:"all"` // list all kinds of work, and what the leader intends to do; not for plugins
 }
 
 var GetTasksEndpoint = adapt(row{
@@ -112,6 +122,24 @@ func tasksOf(ctx context.Context, in Input[tasksQuery, None], list taskLister) (
 	return PageOf(in.Query.Page, tasks, volume, id), nil
 }
 
+// TaskQuery is the query of GET /v1/tasks/{id}.
+type TaskQuery struct {
+	Wait uint64 `query:"wait"` // answer when the task has ended, or after so many seconds; 60 is the most
+}
+
+// The handlers of these two calls show a plugin only the tasks of its own volumes.
+
+var GetTaskEndpoint = declare[TaskQuery, None, Task](row{
+	pattern: "GET /v1/tasks/{id}", at: leader, may: reader, names: "*",
+	does: "shows how far a task is, or how it has ended",
+})
+
+var CancelTaskEndpoint = act(row{
+	pattern: "DELETE /v1/tasks/{id}", at: leader, may: operator, names: "*",
+	does:  "cancels a task by the call that stops such work, with the role and the harms of that call",
+	audit: []string{"cancelled the {id}"},
+})
+
 var GetTaskKindsEndpoint = get[[]string](row{
 	pattern: "GET /v1/task-kinds", at: leader, may: reader, names: "-",
 	does: "lists the kinds of tasks that the leader's release knows",
@@ -124,6 +152,20 @@ func (c *Client) Tasks(ctx context.Context) ([]Task, error) { return ask(ctx, c,
 func (c *Client) AllTasks(ctx context.Context) ([]Task, error) {
 	return ask(ctx, c, with(GetTasksEndpoint, tasksQuery{All: true}))
 }
+
+// Task returns a task that is under way, or the result of one that has ended.
+func (c *Client) Task(ctx context.Context, id string, q TaskQuery) (Task, error) {
+	return ask(ctx, c, with(GetTaskEndpoint, q), id)
+}
+
+// CancelTask stops a task.
+func (c *Client) CancelTask(ctx context.Context, id string) error {
+	return errorOf(ask(ctx, c, CancelTaskEndpoint, id))
+}
+
+// OnTask sets a function that is called with the id of each task that a call of this client begins. It must be called
+// before the client is used.
+func (c *Client) OnTask(f func(id string)) { c.onTask = f }
 
 // TaskKinds lists the kinds of tasks that the leader knows.
 func (c *Client) TaskKinds(ctx context.Context) ([]string, error) {

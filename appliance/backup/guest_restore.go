@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs/child"
 	"github.com/pmsapp/pmsapp/appliance/base/site"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -125,6 +126,8 @@ func (c *Calls) RestoreGuestDisk(ctx context.Context, request string, w api.Rest
 			return err
 		}
 	}
+
+	api.NoteTask(ctx, task.Key(api.TaskBackupRestore, v.ID))
 
 	return c.startRestore(ctx, request, f, v)
 }

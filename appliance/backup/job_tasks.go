@@ -1,8 +1,8 @@
 package backup
 
 import (
-	"fmt"
 	"slices"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
@@ -14,6 +14,51 @@ import (
 
 func (c *Calls) registerTasks(r *subject.Registry) {
 	r.AddTasks(c.BackupTasks)
+
+	for _, kind := range []string{api.TaskBackup, api.TaskBackupRestore, api.TaskBackupCheck, api.TaskBackupDelete,
+		api.TaskBackupClean, api.TaskBackupLocks} {
+		r.AddOutcome(kind, func(st *catalog.State, t task.Ref) task.Task { return c.jobView(st).outcome(t) })
+	}
+}
+
+// outcome is the task.Outcome of all work with repositories.
+func (s jobView) outcome(t task.Ref) task.Task {
+	r, isUpkeep := s.st.Repositories[t.ID(0)]
+	if !isUpkeep {
+		j, isKnown := s.jobByID(t.Part(0))
+		if !isKnown {
+			return task.Cancels("")
+		}
+
+		return task.OfJob(j)
+	}
+
+	// Upkeep that has no job leaves the time of its last success.
+	since := func(done time.Time) bool { return !t.Began.IsZero() && done.After(t.Began) }
+	var isDone bool
+
+	switch t.First() {
+	case api.TaskBackupDelete:
+		if len(r.Deletions) > 0 {
+			return task.Continues()
+		}
+		isDone = r.MayWrite() == nil && r.FailureOf(catalog.JobPrune).Count == 0
+	case api.TaskBackupCheck:
+		isDone = since(r.Upkeep.Checked) && r.Upkeep.Bad == 0
+	case api.TaskBackupClean:
+		isDone = since(r.Upkeep.Cleaned)
+	case api.TaskBackupLocks:
+		isDone = since(r.Upkeep.Locked)
+	case api.TaskBackup: // a repeated one
+		for _, last := range r.Last {
+			isDone = isDone || (last.Snapshot == t.ID(1) && since(last.Checked) && !last.Bad)
+		}
+	}
+	if !isDone {
+		return task.Fails("it was interrupted, or has found a fault; pmsapp repository show " + r.Name + " shows more")
+	}
+
+	return task.Succeeded("")
 }
 
 // BackupTasks is the task.Source for all work with repositories.
@@ -50,7 +95,7 @@ func (s jobView) repeatedBackupTasks(r catalog.Repository) (out []task.Task) {
 		t := task.OfJob(s.withProgress(j, func(a jobs.Activity) bool {
 			return a.Repository == r.ID && a.Kind == catalog.JobBackup && a.Run == w.Run && a.Volume == w.Volume
 		}, append(blockingFailures(r, catalog.JobBackup), w.Failure)...))
-		t.Title, t.Job = "repeated "+t.Title, ""
+		t.Title, t.Job, t.Stop = "repeated "+t.Title, "", nil
 		out = append(out, t)
 	}
 	return out
@@ -80,5 +125,5 @@ func (s jobView) maintenanceTasks(r catalog.Repository) (out []task.Task) {
 }
 
 func maintenanceTaskID(kind task.Kind, repository ids.ID) string {
-	return fmt.Sprintf("%s.%s", kind, repository)
+	return task.Key(string(kind), repository)
 }

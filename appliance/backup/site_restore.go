@@ -96,6 +96,9 @@ func (c *Calls) RestoreSite(ctx context.Context, request, name string, w api.Res
 		}
 
 		choice.after = c.state()
+		if record := choice.after.Repositories[r.ID].SiteRestore; record != nil {
+			api.NoteTask(ctx, siteTaskID(record))
+		}
 	}
 
 	r = choice.after.Repositories[r.ID]

@@ -40,6 +40,7 @@ type siteAttempt struct {
 
 func (c *Calls) registerSiteRestoreTask(r *subject.Registry) {
 	r.AddTasks(c.siteRestoreTasks)
+	r.AddOutcome(api.TaskSiteRestore, siteRestoreOutcome)
 
 	var attempts map[ids.ID]*siteAttempt
 	r.AddLoops(base.Loop{Name: "site-restore", Every: siteRestoreEvery, While: base.Leading(c.cfg.Cluster),
@@ -136,6 +137,21 @@ func countCopying(st *catalog.State) (n int) {
 
 func siteTaskID(record *catalog.SiteRestore) string {
 	return api.TaskSiteRestore + "." + record.ID.String()
+}
+
+// siteRestoreOutcome is the task.Outcome of the restore of a site, whose record stays after its end.
+func siteRestoreOutcome(st *catalog.State, t task.Ref) task.Task {
+	for _, r := range st.Repositories {
+		switch record := r.SiteRestore; {
+		case record == nil || record.ID != t.ID(0):
+		case record.Failure != "":
+			return task.Fails(record.Failure)
+		default:
+			return task.Succeeded("")
+		}
+	}
+
+	return task.Task{}
 }
 
 // siteRestoreTasks is the task.Source for the restores of sites.

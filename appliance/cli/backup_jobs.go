@@ -7,15 +7,14 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
 // This file makes commands wait for backup jobs, and formats the progress of these jobs.
 
-const (
-	jobTimeout   = 5 * time.Minute // how long a waiting command retries while there is no leader
-	jobReportGap = 5 * time.Second // the minimum interval between two progress lines
-)
+// jobReportGap is the minimum interval between two progress lines.
+const jobReportGap = 5 * time.Second
 
 // waitFlag is the flag of the commands that begin a job.
 type waitFlag struct {
@@ -24,16 +23,13 @@ type waitFlag struct {
 
 // follow waits for a backup job, unless --no-wait was given, and prints the result. The parameter success is the
 // message for a job that has succeeded, and the parameter notes lists what is left for the admin to do.
-func (f waitFlag) follow(e *env, c *api.Client, j api.BackupJob, success string, notes ...string) error {
+func (f waitFlag) follow(e *env, _ *api.Client, j api.BackupJob, success string, notes ...string) error {
 	if f.NoWait && !j.Ended() {
 		return e.showJob(j, humanize.Capital(jobTitle(j))+" has begun. pmsapp status shows how far it is.", notes)
 	}
-	j, err := e.awaitJob(c, j)
+	j, err := e.awaitJob(j)
 	if err != nil {
 		return err
-	}
-	if j.State == api.JobFailed {
-		return fmt.Errorf("%s has failed: %s", jobTitle(j), j.Why)
 	}
 	return e.showJob(j, success, notes)
 }
@@ -49,37 +45,26 @@ func (e *env) showJob(j api.BackupJob, text string, notes []string) error {
 	})
 }
 
-// awaitJob waits until a backup job has ended, and returns it. It returns an error as soon as an attempt fails,
-// although the cluster will retry the job.
-func (e *env) awaitJob(c *api.Client, j api.BackupJob) (api.BackupJob, error) {
-	isNew := true // the caller has just fetched j, so the first poll does not fetch it again
-	err := e.jobWaiter(c).until(e.ctx, func() (bool, string, error) {
-		if !isNew {
-			now, err := c.BackupJob(e.ctx, j.ID)
-			switch {
-			case err != nil && e.ctx.Err() != nil:
-				return false, "", errStopped
-			case err != nil:
-				return false, "", fmt.Errorf("%s has begun, but its result is not known: %w", jobTitle(j), err)
-			case len(now.Volumes) == 0: // The cluster drops the volume list when the job ends.
-				now.Volumes = j.Volumes
-			}
-			j = now
+// awaitJob waits until a backup job is done, and returns it. It returns an error as soon as an attempt fails, although
+// the cluster will retry the job.
+func (e *env) awaitJob(j api.BackupJob) (api.BackupJob, error) {
+	_, err := e.await(watch{look: func(c *api.Client) (api.Task, error) {
+		now, err := c.BackupJob(e.ctx, j.ID)
+		if err == nil {
+			j.State, j.Why, j.Retrying = now.State, now.Why, now.Retrying // An ended job has lost its names.
 		}
-		if isNew = false; j.Retrying && !j.Ended() {
-			return false, "", fmt.Errorf("%s has failed: %s. The cluster tries it again by itself, unless you run "+
-				"pmsapp backup cancel %s", jobTitle(j), j.Why, j.ID)
-		}
-		return j.Ended(), jobLine(j), nil
-	})
-	return j, ifStopped(err, fmt.Errorf("interrupted: %s goes on; pmsapp backup cancel %s ends it", jobTitle(j), j.ID))
-}
 
-// jobWaiter returns the waiter for jobs, and makes the client c retry long enough to survive a failover.
-func (e *env) jobWaiter(c *api.Client) *waiter {
-	c.Retry, c.Refused = jobTimeout, 0
-	return &waiter{first: 40 * time.Millisecond, pause: time.Second, quiet: time.Second, gap: jobReportGap,
-		report: e.printProgress}
+		t := task.OfJob(now).ToAPI()
+		t.Title, t.Ended = task.OfJob(j).Title, now.Ended()
+		if now.Retrying && !t.Ended {
+			t.Ended, t.State = true, api.TaskFailed
+			t.Why += ". The cluster tries it again by itself, unless you run pmsapp backup cancel " + j.ID
+		}
+
+		return t, err
+	}})
+
+	return j, ifStopped(err, fmt.Errorf("interrupted: %s goes on; pmsapp backup cancel %s ends it", jobTitle(j), j.ID))
 }
 
 // jobLine says in a sentence how far a job is.
@@ -88,17 +73,7 @@ func jobLine(j api.BackupJob) string {
 }
 
 // jobTitle names a job, as in "the backup of vm1 to offsite".
-func jobTitle(j api.BackupJob) string {
-	switch j.Kind {
-	case api.JobBackup:
-		return "the backup of " + humanize.Names(j.Volumes) + " to " + j.Repository
-	case api.JobRestore:
-		return "the restore of " + humanize.Names(j.Volumes) + " from " + j.Repository
-	case api.JobClean:
-		return "the garbage collection of " + j.Repository
-	}
-	return "the " + j.Kind + " of " + j.Repository
-}
+func jobTitle(j api.BackupJob) string { return "the " + task.OfJob(j).Title }
 
 // jobProgress says how far a job is, as the rest of a sentence about it.
 func jobProgress(j api.BackupJob) string {

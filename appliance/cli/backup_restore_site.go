@@ -88,32 +88,41 @@ func noteOnExisting(plan api.SiteRestore) []string {
 		"volume is corrupt, restore it next to the present one: pmsapp backup restore VOLUME BACKUP --as NAME."}
 }
 
+// repeat begins the restore, and waits for its task. The call is then repeated for its report. A leader with the
+// previous release names no task, and takes further steps only in these repetitions.
 func (cmd backupRestoreCmd) repeat(e *env, c *api.Client, from string, r api.RestoreSite) (api.SiteRestore, error) {
-	var out api.SiteRestore
-	var awaited []api.SiteStep // the steps whose jobs have to end before the call is repeated
-	err := e.jobWaiter(c).until(e.ctx, func() (bool, string, error) {
-		jobs, err := jobsOf(e, c, awaited)
-		if len(jobs) > 0 {
-			return false, jobLine(waitingLast(jobs)[0]), nil
+	out, err := c.RestoreSite(e.ctx, from, r)
+	isOver := func() bool {
+		isBegun := !slices.ContainsFunc(stepsIn(out, api.StepPlanned), isVolume)
+		return len(stepsIn(out, api.StepRestoring, api.StepPlanned)) == 0 || (cmd.NoWait && isBegun)
+	}
+	if err != nil || isOver() {
+		return out, err
+	}
+
+	r.Retry = false
+	id := e.task()
+	_, err = e.await(watch{look: func(c *api.Client) (t api.Task, err error) {
+		if id != "" && !cmd.NoWait {
+			t, err = c.Task(e.ctx, id, api.TaskQuery{})
+			if err != nil || !t.Ended {
+				return t, err
+			}
 		}
+
+		jobs, err := jobsOf(e, c, stepsIn(out, api.StepRestoring))
+		if err != nil || (len(jobs) > 0 && !slices.ContainsFunc(stepsIn(out, api.StepPlanned), isVolume)) {
+			return waitingFor(plural(len(jobs), "volume") + " to fill"), err
+		}
+
+		next, err := c.RestoreSite(e.ctx, from, r)
 		if err == nil {
-			out, err = c.RestoreSite(e.ctx, from, r)
+			out = next
 		}
-		switch {
-		case e.ctx.Err() != nil:
-			return false, "", errStopped
-		case err != nil || len(stepsIn(out, api.StepRestoring, api.StepPlanned)) == 0:
-			return true, "", err
-		}
-		r.Retry, awaited = false, nil
-		// If the API call ran out of time before it had started the restore of every volume, repeat the call without
-		// waiting for the jobs that it did start.
-		if slices.ContainsFunc(stepsIn(out, api.StepPlanned), isVolume) {
-			return false, "", nil
-		}
-		awaited = stepsIn(out, api.StepRestoring)
-		return cmd.NoWait, "", nil
-	})
+
+		return api.Task{Ended: isOver(), State: api.TaskDone}, err // The report has the failures.
+	}})
+
 	return out, ifStopped(err, errSiteInterrupted)
 }
 

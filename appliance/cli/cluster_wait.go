@@ -23,71 +23,89 @@ func (clusterWaitCmd) examples() []example {
 func (cmd clusterWaitCmd) Run(e *env) error {
 	ctx, cancel := context.WithTimeout(e.ctx, cmd.For)
 	defer cancel()
-	lack, wait, pace := "", clusterWait{}, waiter{pause: time.Second}
-	err := pace.until(ctx, func() (bool, string, error) {
-		c, err := e.client() // a new client each time, because a node that restarts gets a new token
-		if err != nil {
-			return false, "", err
+
+	var answer waitAnswer
+	t, err := e.await(watch{ctx: ctx, look: func(c *api.Client) (api.Task, error) {
+		waitsFor, err := answer.poll(ctx, c)
+		if err != nil && ctx.Err() == nil { // Even a refusal may pass, as while a node joins again.
+			return waitingFor(err.Error()), nil
 		}
-		defer c.Close()
-		waitsFor, text, err := wait.poll(ctx, c)
-		switch {
-		case err == nil && waitsFor == "":
-			return true, "", e.show(waitAnswer{true, wait.cautions}, func(w io.Writer) {
-				fmt.Fprintln(w, strings.Join(text, "\n"))
-			})
-		case err == nil:
-			lack = waitsFor
-		case ctx.Err() == nil:
-			lack = err.Error()
-		}
-		return false, "", nil
-	})
-	if e.ctx.Err() != nil { // the user, or timeout(1), has interrupted the command
-		return ifStopped(err, fmt.Errorf("interrupted: %s", cmp.Or(lack, "no node has answered yet")))
+
+		return waitingFor(waitsFor), err
+	}})
+
+	switch lack := cmp.Or(t.Why, "no node has answered yet"); {
+	case err == nil:
+		return e.show(answer, func(w io.Writer) { fmt.Fprintln(w, strings.Join(answer.text, "\n")) })
+	case e.ctx.Err() != nil: // the user, or timeout(1), has interrupted the command
+		return ifStopped(err, fmt.Errorf("interrupted: %s", lack))
+	default:
+		return ifStopped(err, fmt.Errorf("after %v: %s", cmd.For, lack))
 	}
-	return ifStopped(err, fmt.Errorf("after %v: %s", cmd.For, lack))
 }
 
 // waitAnswer is what `cluster wait` prints with --json.
 type waitAnswer struct {
 	Done     bool           `json:"done"`
 	Cautions []api.Obstacle `json:"cautions,omitempty"` // non-blocking risks of restarting a node
+
+	text []string // what it prints otherwise
 }
 
-// clusterWait is the state of `cluster wait` between polls. It tracks the rebuilds and moves that the leader is
-// expected to start.
-type clusterWait struct {
-	copies pendingReplicas
-	moves  pendingMoves
-	drain  pendingDrain
-
-	cautions []api.Obstacle // from the last poll
-}
-
-// poll queries the cluster once, and returns what `cluster wait` still has to wait for. If waitsFor is empty, the wait
-// is over, and the result text contains the command's final output.
-func (w *clusterWait) poll(ctx context.Context, c *api.Client) (waitsFor string, text []string, err error) {
-	// Fetch the status before the readiness. A rebuild that starts between the two calls is then seen by one of them:
-	// as a missing replica in the status, or as an out-of-sync replica in the readiness.
+// poll queries the cluster once, and returns what `cluster wait` still has to wait for. If that is empty, the wait is
+// over, and the answer is complete.
+func (a *waitAnswer) poll(ctx context.Context, c *api.Client) (waitsFor string, err error) {
 	s, err := c.Status(ctx, false)
-	if err != nil {
-		return "", nil, err
+	if err != nil || s.Leader == "" {
+		return "there is no leader", err
 	}
+
+	// The order of the calls follows the work: a machine becomes a node, and a copy is first intended and then not in
+	// sync. So work that advances between two calls is seen by one of them.
+	joined := joinedMachines(ctx, c, s)
+	tasks, err := c.AllTasks(ctx)
+	if err != nil {
+		return "", err
+	}
+
 	r, err := readiness(ctx, c, s, api.WhatIf{Command: api.IfRestart})
 	if err != nil {
-		return "", nil, err
+		return "", err
 	}
-	w.cautions = r.Cautions
-	var joined []api.TokenUse
-	if r.Ready {
-		joined = joinedMachines(ctx, c, s)
+
+	awaited, notes := placementWork(tasks)
+	*a = waitAnswer{true, r.Cautions, slices.Concat([]string{"All nodes are online, and every replica is in sync."},
+		notes, notStarted(joined), withoutCopies(s), restartStops(r))}
+
+	return cmp.Or(refusal(r), describeStarting(joined, time.Now()), awaited), nil
+}
+
+// placementWork describes a task that is going to make or move replicas. It returns a note for each that is held up.
+func placementWork(tasks []api.Task) (awaited string, notes []string) {
+	for _, t := range tasks {
+		empties := t.Kind == api.TaskDrain || t.Kind == api.TaskReplace
+
+		switch {
+		case !empties && t.Kind != api.TaskResync && t.Kind != api.TaskMove:
+		case t.Blocked || t.State == api.TaskFailed || (empties && t.State == api.TaskWaiting):
+			notes = append(notes, "But the "+t.Title+" is held up: "+t.Why+".")
+		case awaited == "":
+			awaited = "the " + t.Title + " has not ended"
+		}
 	}
-	now := time.Now()
-	waitsFor = cmp.Or(refusal(r), w.moves.awaited(s, now), describeStarting(joined, now), w.copies.awaited(s, now),
-		w.drain.awaited(s, r.Ready, now))
-	text = []string{"All nodes are online, and every replica is in sync."}
-	return waitsFor, slices.Concat(text, unfinishedDrain(s), notStarted(joined), withoutCopies(s), restartStops(r)), nil
+
+	return awaited, notes
+}
+
+// withoutCopies returns a sentence for each volume that has fewer replicas than configured.
+func withoutCopies(s api.Status) (text []string) {
+	for _, v := range s.Volumes {
+		if missing := v.Missing(); missing > 0 {
+			text = append(text, fmt.Sprintf("%s has %d of %d copies, and no other is being made: pmsapp status shows "+
+				"what to do.", v.Name, v.Wanted-missing, v.Wanted))
+		}
+	}
+	return text
 }
 
 // joinStartTimeout is how long `cluster wait` waits for a machine that has joined to start its node. The wait is

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,6 +34,9 @@ type env struct {
 
 	hasConfirmed  bool   // a person has answered the question of confirm with yes
 	acceptedHarms string // what a person has last agreed to in confirmHarms
+
+	tasks     []string // the ids of the tasks that the calls of the command have begun
+	hasWaited bool     // the command has awaited its work
 }
 
 // makeNode is the advice for a machine that is not a node yet.
@@ -137,6 +141,11 @@ func (e *env) call(f func(c *api.Client) error) error {
 	defer c.Close()
 	var warnings []api.ConfigWarning
 	c.OnDoubt(func(d api.ConfigWarning) { warnings = append(warnings, d) })
+	c.OnTask(func(id string) {
+		if !slices.Contains(e.tasks, id) {
+			e.tasks = append(e.tasks, id)
+		}
+	})
 	err = f(c)
 	for _, d := range warnings {
 		fmt.Fprintf(e.Err, "Warning: %s\n", escapeControls(d.Text))
@@ -148,10 +157,13 @@ func (e *env) call(f func(c *api.Client) error) error {
 // writes the human-readable form.
 func (e *env) show(v any, people func(w io.Writer)) error {
 	if e.JSON {
-		return writeJSON(e.Out, v)
+		return writeJSON(e.Out, api.WithTasks(v, e.tasks))
 	}
 	var text strings.Builder
 	people(&text)
+	if len(e.tasks) == 1 && !e.hasWaited {
+		fmt.Fprintln(&text, "To wait for the end: pmsapp task wait", e.tasks[0])
+	}
 	return layOut(e.Out, text.String(), widthOf(e.Out))
 }
 

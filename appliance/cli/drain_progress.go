@@ -5,14 +5,10 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
-
-// emptyPause is the interval at which a drain polls how many replicas are left to move.
-const emptyPause = time.Second
 
 // drainTarget says what a command empties: one pool of a node or, if pool is empty, all pools of that node.
 type drainTarget struct{ node, pool string }
@@ -35,16 +31,6 @@ func (w drainTarget) describeAfterInterrupt(finishes bool) string {
 // printLeaderContinues prints that the leader takes the remaining steps.
 func (w drainTarget) printLeaderContinues(to io.Writer) {
 	fmt.Fprintf(to, "The command has begun: %s.\n", w.describeAfterInterrupt(true))
-}
-
-// union returns the names of both lists, each once.
-func union(a, b []string) []string {
-	for _, name := range b {
-		if !slices.Contains(a, name) {
-			a = append(a, name)
-		}
-	}
-	return a
 }
 
 // split divides names into two lists: those that also occur in the second argument, and the rest.

@@ -30,11 +30,32 @@ func readSpares(values []string) (*[]api.Spare, error) {
 	return &all, nil
 }
 
+// awaitDisks waits for the part of the disk encryption that the callback describes, and returns the final state.
+func (e *env) awaitDisks(part func(api.DiskEncryption) api.Task) (d api.DiskEncryption, err error) {
+	e.printNotice("The cluster goes on by itself, also if you stop this command.")
+
+	_, err = e.await(watch{look: func(c *api.Client) (api.Task, error) {
+		now, err := c.Encryption(e.ctx)
+		if err != nil || now.Disks == nil {
+			return api.Task{Ended: true, Why: "the cluster does not encrypt its disks any more"}, err
+		}
+		d = *now.Disks
+
+		return part(d), nil
+	}})
+
+	return d, err
+}
+
 // awaitSpares waits until the spare disks have replaced their pools, and returns the resulting state of the encryption.
 func (e *env) awaitSpares(begun api.DiskEncryption) (api.DiskEncryption, error) {
-	d, err := e.awaitDisks(func(d api.DiskEncryption) (bool, string, error) {
+	d, err := e.awaitDisks(func(d api.DiskEncryption) api.Task {
 		isLeft := slices.ContainsFunc(d.Spares, func(x api.SpareStatus) bool { return x.State != api.SpareDone })
-		return !isLeft, escapeControls(d.Waits) + copied(d), nil
+		if !isLeft {
+			return waitingFor("")
+		}
+
+		return api.Task{Title: "encryption", Why: escapeControls(d.Waits), Done: d.Done, Total: d.Total}
 	})
 	if err != nil {
 		return d, err

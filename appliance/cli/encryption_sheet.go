@@ -60,11 +60,15 @@ func (cmd encryptionSheetCmd) change(e *env) error {
 	}); err != nil {
 		return err
 	}
-	d, err := e.awaitDisks(func(d api.DiskEncryption) (bool, string, error) {
-		if d.KeyID != id {
-			return false, "", errors.New("somebody has changed the key again")
+	d, err := e.awaitDisks(func(d api.DiskEncryption) api.Task {
+		switch {
+		case d.KeyID != id:
+			return api.Task{Ended: true, Why: "somebody has changed the key again"}
+		case !d.ChangingKeys:
+			return waitingFor("")
 		}
-		return !d.ChangingKeys, strings.Join(append([]string{d.Waits}, lockProblems(&d)...), "; "), nil
+
+		return api.Task{Why: strings.Join(append([]string{d.Waits}, lockProblems(&d)...), "; ")}
 	})
 	if err != nil {
 		return keepBoth(err)

@@ -75,6 +75,7 @@ func encryptedPair() *canned {
 	return &canned{answers: map[string][]any{"GET /v1/status": {s}, "GET /v1/what-if": {effect},
 		"GET /v1/encryption":        {api.Encryption{Disks: &api.DiskEncryption{KeyServer: "x", Start: alone.Start}}},
 		"POST /v1/encryption/disks": {alone},
+		"GET /v1/tasks":             {[]api.Task{}},
 		"POST /v1/cluster/alone":    {api.Alone{Node: "node1", Without: "node2", NeedsSheet: true}}}}
 }
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -22,13 +23,6 @@ func (nodeMaintenanceCmd) examples() []example {
 		{"Take the node back after the restart:", "pmsapp node maintenance node1 --end"},
 	}
 }
-
-const (
-	// maintenancePause is the time between two polls of the cluster.
-	maintenancePause = 200 * time.Millisecond
-	// maintenanceQuiet is how long the command waits before it says what it waits for, and before it says that again.
-	maintenanceQuiet = 3 * time.Second
-)
 
 func (cmd nodeMaintenanceCmd) Run(e *env) error {
 	ctx, cancel := context.WithTimeout(e.ctx, cmd.For)
@@ -120,28 +114,17 @@ func (cmd nodeMaintenanceCmd) in(s api.Status) *api.Maintenance {
 	return nil
 }
 
-// awaitStatus asks the leader for the status until the callback waitsFor returns "". After maintenanceQuiet it begins
-// to print what it is waiting for.
+// awaitStatus asks the leader for the status until the callback waitsFor returns "".
 func awaitStatus(ctx context.Context, e *env, waitsFor func(*api.Client, api.Status) string) (api.Status, error) {
 	var s api.Status
-	waits := "no node has answered yet"
-	w := waiter{pause: maintenancePause, quiet: maintenanceQuiet, gap: maintenanceQuiet, report: e.printNotice}
-	err := w.until(ctx, func() (bool, string, error) {
-		c, err := e.client() // a new client each time, because a node that restarts gets a new token
-		if err != nil {
-			return false, "", err
+	t, err := e.await(watch{ctx: ctx, look: func(c *api.Client) (_ api.Task, err error) {
+		s, err = c.Status(ctx, false)
+		if err != nil || s.Answered != s.Leader {
+			return waitingFor("no leader has answered"), err
 		}
-		defer c.Close()
-		switch s, err = c.Status(ctx, false); {
-		case err != nil && ctx.Err() == nil:
-			waits = err.Error()
-		case err != nil:
-		case s.Answered != s.Leader:
-			waits = "no leader has answered"
-		default:
-			waits = waitsFor(c, s)
-		}
-		return waits == "", "Waiting: " + waits + ".", nil
-	})
-	return s, ifStopped(err, fmt.Errorf("the command has stopped waiting while %s", waits))
+
+		return waitingFor(waitsFor(c, s)), nil
+	}})
+
+	return s, ifStopped(err, fmt.Errorf("%w while %s", errStopped, cmp.Or(t.Why, "no node has answered yet")))
 }

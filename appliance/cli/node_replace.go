@@ -48,7 +48,7 @@ func (cmd nodeReplaceCmd) Run(e *env) error {
 				e.printNotice(escapeControls(notice))
 			}
 		}
-		out, err := e.replace(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
+		out, err := e.replace(what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
 			out, err := c.ReplaceNode(e.ctx, cmd.Old, api.ReplaceNode{By: cmd.New, Yes: e.Yes, Remove: !cmd.Keep,
 				Finish: finish, AcceptLoss: cmd.AcceptLoss, KeepAdminToken: cmd.KeepAdminToken})
 			if err != nil && !cmd.Keep && e.isRemovedHere(cmd.Old) { // the old node has stopped before it could answer

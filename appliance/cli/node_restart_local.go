@@ -16,8 +16,7 @@ import (
 // localNode implements restartable for this machine's node, which it restarts with systemctl. Each API call uses a new
 // client, because a node that restarts gets a new token.
 type localNode struct {
-	e    *env
-	wait clusterWait
+	e *env
 
 	hasTurn, isRestarted bool
 
@@ -62,7 +61,8 @@ func (n *localNode) judge(ctx context.Context, c *api.Client) (lack string, err 
 	case n.inMaintenance:
 		return n.judgeMaintenance(ctx, c, s)
 	}
-	if lack, _, err = n.wait.poll(ctx, c); lack != "" || err != nil || n.isRestarted {
+	lack, err = new(waitAnswer).poll(ctx, c)
+	if lack != "" || err != nil || n.isRestarted {
 		return lack, err
 	}
 	if !slices.ContainsFunc(s.Nodes, func(o api.Node) bool { return o.Name == n.name }) {

@@ -41,7 +41,7 @@ func (poolRemoveCmd) Help() string {
 func (cmd poolRemoveCmd) Run(e *env) error {
 	return cmd.accepting(e, cmd.Node, api.PlanQuery{Pool: cmd.Path}, func(c *api.Client) error {
 		what, begun := drainTarget{cmd.Node, cmd.Path}, false
-		out, err := e.replace(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
+		out, err := e.replace(what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
 			out, err := c.RemovePool(e.ctx, cmd.Node, api.RemovePool{Pool: cmd.Path, Yes: e.Yes,
 				Finish: cmd.Detach || !cmd.NoWait, AcceptLoss: cmd.AcceptLoss})
 			if begun && errors.Is(err, api.ErrNotFound) { // an earlier call removed it; its answer was lost

@@ -42,7 +42,7 @@ func (cmd poolReplaceCmd) Run(e *env) error {
 	}
 	return cmd.accepting(e, cmd.Node, api.PlanQuery{Pool: cmd.Old}, func(c *api.Client) error {
 		what := drainTarget{cmd.Node, cmd.Old}
-		out, err := e.replace(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
+		out, err := e.replace(what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
 			return c.ReplacePool(e.ctx, cmd.Node, w)
 		})
 		if err != nil {

@@ -138,7 +138,7 @@ var readinessCommands = []struct {
 	}},
 	{"leader affinity", api.WhatIf{Command: api.IfBeside, Node: "node2"}, attempt.beside},
 	{"cluster wait", api.WhatIf{Command: api.IfRestart}, func(a attempt) (string, bool) {
-		waitsFor, _, err := new(clusterWait).poll(a.t.Context(), a.c)
+		waitsFor, err := new(waitAnswer).poll(a.t.Context(), a.c)
 		if err != nil || waitsFor != "" {
 			return fmt.Sprint(waitsFor, err), false
 		}

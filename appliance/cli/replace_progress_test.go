@@ -26,11 +26,11 @@ func TestReplacementEnds(t *testing.T) {
 			return api.Emptying{Copying: 2, BytesLeft: int64(1000 - s), Obstacles: failed}
 		}, false},
 	} {
-		r, stuck := replacement{}, false
+		s, stuck := stall{}, false
 		for second := range 600 {
 			now := time.Unix(int64(second), 0)
-			r.update(c.answer(second), now)
-			stuck = stuck || r.isStuck(now)
+			step := c.answer(second)
+			stuck = stuck || s.isLong(drainTarget{}.asTask(api.Task{Done: 1000 - step.BytesLeft}, step), now)
 		}
 		if stuck != c.stuck {
 			t.Errorf("%s: stuck: %t", what, stuck)

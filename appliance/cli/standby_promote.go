@@ -2,14 +2,11 @@ package cli
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
@@ -100,7 +97,7 @@ func (cmd standbyPromoteCmd) Run(e *env) error {
 		if cmd.NoWait {
 			return e.done("The promotion is recorded. pmsapp standby show says how far it is.")
 		}
-		return awaitPromotion(e, c)
+		return awaitPromotion(e)
 	})
 }
 
@@ -194,26 +191,26 @@ func describeHandover(addresses []string) string {
 }
 
 // awaitPromotion waits until the promotion has ended, and prints what it waits for meanwhile.
-func awaitPromotion(e *env, c *api.Client) error {
-	pending, shownAt := 0, time.Now()
-	for last := ""; ; {
-		s, err := c.Standby(e.ctx)
+func awaitPromotion(e *env) error {
+	var s api.Standby
+	_, err := e.await(watch{look: func(c *api.Client) (t api.Task, err error) {
+		s, err = c.Standby(e.ctx)
+		t = api.Task{Title: "promotion", Ended: s.Promotion == "", Why: s.Trouble}
+
 		switch {
-		case err != nil:
-			return err
-		case s.Promotion == "" && s.Promoted == "":
-			return fmt.Errorf("the promotion was given up: %s", cmp.Or(s.Failure, "the pair was ended"))
-		case s.Promotion == "":
-			return e.show(s, func(w io.Writer) { showPromotionNotes(w, s) })
-		case s.Trouble != last && s.Trouble != "":
-			fmt.Fprintln(e.Err, "The promotion waits:", escapeControls(s.Trouble))
+		case t.Ended && s.Promoted == "":
+			t.Why = "it was given up: " + cmp.Or(s.Failure, "the pair was ended")
+		case t.Ended:
+			t.State = api.TaskDone
+		case t.Why == "" && len(s.Pending) > 0:
+			t.Why = "not served yet: " + humanize.Names(s.Pending)
 		}
-		if len(s.Pending) > 0 && len(s.Pending) != pending && time.Since(shownAt) >= 5*time.Second {
-			fmt.Fprintf(e.Err, "Not served yet: %s.\n", escapeControls(humanize.Names(s.Pending)))
-			pending, shownAt = len(s.Pending), time.Now()
-		}
-		if last = s.Trouble; !await.Sleep(e.ctx, 250*time.Millisecond) {
-			return errors.New("interrupted: the promotion goes on, and pmsapp standby show says how far it is")
-		}
+
+		return t, err
+	}})
+	if err != nil {
+		return err
 	}
+
+	return e.show(s, func(w io.Writer) { showPromotionNotes(w, s) })
 }

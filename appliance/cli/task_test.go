@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
 func TestTaskListShowsTheLeadersList(t *testing.T) {
@@ -14,8 +16,9 @@ func TestTaskListShowsTheLeadersList(t *testing.T) {
 	for name, c := range map[string]struct{ tasks, flag, want string }{
 		"none":         {tasks: "[]", want: "No task runs or waits."},
 		"none as JSON": {tasks: "[]", flag: "--json", want: "[]"},
-		"two": {tasks: two, want: "TASK STATE DONE LEFT NOTE scrub of vm1 running 1 MiB of 4 MiB (25 %) - - " +
-			"backup of vm2 to usb retrying - - unplugged"},
+		"two": {tasks: two, want: "ID TASK STATE DONE LEFT NOTE " +
+			"scrub.1 scrub of vm1 running 1 MiB of 4 MiB (25 %) - - " +
+			"backup.7 backup of vm2 to usb retrying - - unplugged"},
 	} {
 		flags, _ := serveAPI(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if got := r.URL.RequestURI(); got != "/v1/tasks?all=1" {
@@ -32,6 +35,48 @@ func TestTaskListShowsTheLeadersList(t *testing.T) {
 
 		if got := strings.Join(strings.Fields(out.String()), " "); status != done || got != c.want {
 			t.Errorf("%s: got status %d and %q, want %q", name, status, got, c.want)
+		}
+	}
+}
+
+func TestTaskWaitSucceedsOnlyIfTheTaskIsDone(t *testing.T) {
+	running := api.Task{Title: "scrub of vm1", State: api.TaskRunning}
+	at := func(state string, ended, blocked bool) api.Task {
+		return api.Task{Title: running.Title, State: state, Why: "a reason", Ended: ended, Blocked: blocked}
+	}
+
+	for want, answers := range map[string][]any{
+		"The scrub of vm1 is done.": {running, at(api.TaskFailed, false, false), at(api.TaskDone, true, false)},
+		"has failed: a reason":      {running, at(api.TaskFailed, true, false)},
+		"was cancelled":             {running, at(api.TaskCancelled, true, false)},
+		"is not finished: a reason": {running, at(api.TaskWaiting, false, true)},
+		"has failed":                {running, at("of a later release", true, false)},
+	} {
+		c := &canned{answers: map[string][]any{"GET /v1/tasks/scrub-1": answers}}
+
+		status, output := c.run(t, "task wait scrub-1")
+		if (status == done) != strings.HasSuffix(want, "done.") || !strings.Contains(output, want) {
+			t.Errorf("expected %q, got the status %d and %q", want, status, output)
+		}
+	}
+}
+
+func TestClusterWaitAwaitsOnlyCopiesThatCanGoOn(t *testing.T) {
+	for _, c := range []struct {
+		task             api.Task
+		isAwaited, noted bool
+	}{
+		{api.Task{Kind: api.TaskResync, State: api.TaskWaiting}, true, false},
+		{api.Task{Kind: api.TaskResync, State: api.TaskWaiting, Blocked: true}, false, true},
+		{api.Task{Kind: api.TaskMove, State: api.TaskRunning}, true, false},
+		{api.Task{Kind: api.TaskMove, State: api.TaskFailed}, false, true},
+		{api.Task{Kind: api.TaskDrain, State: api.TaskRunning}, true, false},
+		{api.Task{Kind: api.TaskReplace, State: api.TaskWaiting}, false, true},
+		{api.Task{Kind: api.TaskScrub, State: api.TaskRunning}, false, false},
+	} {
+		awaited, notes := placementWork([]api.Task{c.task})
+		if (awaited != "") != c.isAwaited || (len(notes) > 0) != c.noted {
+			t.Errorf("expected %+v, got %q and the notes %q", c, awaited, notes)
 		}
 	}
 }

@@ -119,18 +119,6 @@ func moveProgress(m *api.PoolMove) string {
 	return "moves to pool " + m.To
 }
 
-// movingToPool says which replica is on its way to another pool. It is empty if there is none.
-func movingToPool(s api.Status) string {
-	for _, v := range s.Volumes {
-		for _, r := range v.Replicas {
-			if r.Move != nil && r.Move.State != "failed" {
-				return fmt.Sprintf("the replica of %s on %s %s", v.Name, r.Node, moveProgress(r.Move))
-			}
-		}
-	}
-	return ""
-}
-
 type replicaRemoveCmd struct {
 	Volume  string `arg:"" help:"The volume's name."`
 	Node    string `required:"" xor:"which" help:"The node whose replica is to go." placeholder:"NODE"`

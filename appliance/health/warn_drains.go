@@ -62,7 +62,7 @@ func (f Facts) drain(n Node, pool ids.Pool) (d warning.Drain) {
 	slices.Sort(d.Trash)
 	at := catalog.Place{Node: n.ID, Pool: pool}
 	d.Percent = f.DrainProgress[at]
-	if r, isOrdered := f.State.RemovalOf(n.ID, pool); isOrdered {
+	if r, isOrdered := f.State.RemovalOf(n.ID, pool); isOrdered && !r.Keep {
 		d.Finishes, d.IsReplaced, d.HeldUp = true, r.Replace || !r.By.IsZero(), f.RemovalObstacles[at]
 		// The check above sees only the other nodes' free space, while the leader's removal plan knows further
 		// destinations. So report a lack of space only if the plan is really blocked, and the admin has not named a

@@ -26,6 +26,7 @@ func TestAllTasks(t *testing.T) {
 		Subjects: func(*catalog.State) []task.Task {
 			return []task.Task{{Kind: api.TaskRekey, Title: "change of keys", State: task.Running}}
 		}}
+	list.Propose = noQuorum
 	all, _ := list.AllTasks(t.Context())
 	var got []string
 	for _, x := range all {
@@ -42,7 +43,7 @@ func TestAllTasks(t *testing.T) {
 	}; !slices.Equal(got, want) {
 		t.Errorf("%q", got)
 	}
-	if basic, _ := list.Tasks(t.Context()); len(basic) != 1 || basic[0].ID != all[1].ID || basic[0].Title != "" {
+	if basic, _ := list.list(t.Context(), false); len(basic) != 1 || basic[0].ID != all[1].ID || basic[0].Title != "" {
 		t.Errorf("%+v", basic)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
@@ -29,13 +30,13 @@ func (v Volume) allTasks(st *catalog.State) []task.Task {
 	}
 	out := append(v.basicTasks(st), v.snapshotCopies(st)...)
 	if v.Flatten && v.Shown.Flatten == nil && !v.Foreign {
-		t := v.task(api.TaskFlatten, "flatten."+v.ID.String())
+		t := v.flattenTask()
 		t.State, t.Why = task.Waiting, "other work on the volume comes first"
 		out = append(out, paused(st, t))
 	}
 	if v.Hidden != nil {
 		for i := range out {
-			out[i].Volume = ""
+			out[i].Volume, out[i].Stop = "", nil
 		}
 	}
 	return out
@@ -44,7 +45,7 @@ func (v Volume) allTasks(st *catalog.State) []task.Task {
 // basicTasks returns the resyncs, moves, scrubs, flattens and rollbacks of a volume.
 func (v Volume) basicTasks(st *catalog.State) (out []task.Task) {
 	if !v.Foreign { // A foreign volume waits for an admin, and nothing is copied.
-		for _, t := range append(append(v.resyncs(st), v.poolMoves()...), v.scrubAndFlattenTasks()...) {
+		for _, t := range append(append(v.resyncs(st), v.poolMoves(st)...), v.scrubAndFlattenTasks()...) {
 			out = append(out, paused(st, t))
 		}
 	}
@@ -66,12 +67,15 @@ func (v Volume) resyncs(st *catalog.State) (out []task.Task) {
 		if catalog.HasNode(v.InSync, r.Node) || v.Leaves(r.Node) {
 			continue
 		}
-		t := v.task(api.TaskResync, "resync."+v.ID.String()+"."+r.Node.String())
+		t := v.task(api.TaskResync, task.OfNodeCopy(v.ID, r.Node))
 		t.Node, t.Progress = st.NodeName(r.Node), task.Progress{Done: r.Done, Total: r.Total, Seconds: r.Seconds}
 		for _, l := range v.Leaving {
 			if l.For == r.Node {
 				t.Kind, t.From = api.TaskMove, st.NodeName(l.Node)
 				t.Title = "move of " + v.Name + " from " + t.From
+				if l.Why == catalog.WhyAsked && !isReplaced(st, l.Node) { // The old replica then stays.
+					t.Stop = api.CallOf(api.RemoveReplicaEndpoint, nil, v.Name, t.Node)
+				}
 			}
 		}
 		t.Title += " to " + t.Node
@@ -89,11 +93,33 @@ func (v Volume) resyncs(st *catalog.State) (out []task.Task) {
 	return out
 }
 
+func isReplaced(st *catalog.State, n ids.Node) bool {
+	_, is := st.RemovalOf(n, ids.Pool{})
+
+	return is
+}
+
+// poolAt returns the id of the pool with a path on a node.
+func poolAt(st *catalog.State, node, path string) (id ids.Pool) {
+	for _, n := range st.Nodes {
+		for _, p := range n.Pools {
+			if n.Name == node && p.Path == path && (id.IsZero() || !p.Draining) {
+				id = p.ID
+			}
+		}
+	}
+
+	return id
+}
+
 // poolMoves returns a task for each replica that moves to another pool of its node, for whatever reason.
-func (v Volume) poolMoves() (out []task.Task) {
+func (v Volume) poolMoves(st *catalog.State) (out []task.Task) {
 	for _, r := range v.Shown.Replicas {
 		if m := r.Move; m != nil {
-			t := v.task(api.TaskMove, "pool-move."+v.ID.String()+"."+r.Node)
+			t := v.task(api.TaskMove, task.OfPoolMove(v.ID, r.Node, poolAt(st, r.Node, m.To)))
+			if m.Reason == catalog.WhyAsked {
+				t.Stop = api.CallOf(api.AddReplicaEndpoint, api.NewReplica{Instead: r.Node, Pool: r.Pool}, v.Name)
+			}
 			t.Title += " to pool " + m.To + " of " + r.Node
 			t.Node, t.Pool, t.State, t.Why, t.Done, t.Total = r.Node, m.To, task.State(m.State), m.Why, m.Done, m.Total
 			out = append(out, t)
@@ -105,7 +131,8 @@ func (v Volume) poolMoves() (out []task.Task) {
 // scrubAndFlattenTasks returns the tasks that go through the whole volume on all replicas: its scrub and its flatten.
 func (v Volume) scrubAndFlattenTasks() (out []task.Task) {
 	if s := v.Shown.Scrub; s != nil && (s.Running || s.Interrupted) {
-		t := v.task(api.TaskScrub, "scrub."+v.ID.String())
+		t := v.task(api.TaskScrub, task.OfScrub(v.ID, s.Began))
+		t.Stop = api.CallOf(api.ScrubEndpoint, api.NewScrub{Stop: true}, v.Name)
 		t.Done, t.Total, t.Request = s.Done, s.Total, s.Request
 		if s.Interrupted {
 			t.State, t.Why = task.Waiting, "it was interrupted, and resumes in its turn"
@@ -113,13 +140,20 @@ func (v Volume) scrubAndFlattenTasks() (out []task.Task) {
 		out = append(out, t)
 	}
 	if f := v.Shown.Flatten; f != nil {
-		t := v.task(api.TaskFlatten, "flatten."+v.ID.String())
+		t := v.flattenTask()
 		if t.Done, t.Total = f.Done, f.Total; f.Error != "" {
 			t.State, t.Why = task.Failed, f.Error
 		}
 		out = append(out, t)
 	}
 	return out
+}
+
+func (v Volume) flattenTask() task.Task {
+	t := v.task(api.TaskFlatten, task.Key(api.TaskFlatten, v.ID))
+	t.Stop = api.CallOf(api.FlattenVolumeEndpoint, api.Flatten{Stop: true}, v.Name)
+
+	return t
 }
 
 // snapshotCopies returns a task for each in-sync replica that lacks snapshots.
@@ -145,12 +179,13 @@ func (v Volume) snapshotCopies(st *catalog.State) (out []task.Task) {
 
 // rollbackTask returns the task that rolls a volume back to a snapshot.
 func (v Volume) rollbackTask(st *catalog.State) task.Task {
-	t, r := v.task(api.TaskRestore, "restore."+v.ID.String()), v.RollbackProgress
+	t, r := v.task(api.TaskRestore, task.Key(api.TaskRestore, v.ID, v.Rollback.To)), v.RollbackProgress
 	t.Why = "to snapshot " + v.Rollback.To.String()
 	t.Progress = task.Progress{Done: r.Done, Total: r.Total, Seconds: r.Seconds}
 	if x, err := st.SnapshotOf(v.ID, v.Rollback.To.String()); err == nil {
 		t.Why = "to snapshot " + x.Name
 	}
+	t.Title = "rollback of " + v.Name + " " + t.Why
 	switch {
 	case r.Waits != "":
 		t.State, t.Why = task.Waiting, t.Why+": "+r.Waits

@@ -6,6 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -35,13 +36,13 @@ func TestTasks(t *testing.T) {
 		Done: 1, Total: 2, Seconds: 3}
 	failed := api.Task{ID: resync + n[2].String(), Kind: "resync", Volume: "vm1", Node: "c", State: "failed",
 		Why: "the pool is full", Seconds: -1}
-	scrub := api.Task{ID: "scrub." + shown.ID, Kind: "scrub", Volume: "vm1", State: "running", Done: 5, Total: 10,
-		Seconds: -1, Request: "key"}
+	scrub := api.Task{ID: task.OfScrub(v.ID, shown.Scrub.Began), Kind: "scrub", Volume: "vm1", State: "running",
+		Done: 5, Total: 10, Seconds: -1, Request: "key"}
 	work := Volume{Volume: v, Shown: shown, Now: replicas}
 	list := TaskList{State: func() *catalog.State { return st },
 		Volumes: func(*catalog.State) []Volume { return []Volume{work} }}
 	listed := func() []api.Task {
-		all, _ := list.Tasks(t.Context())
+		all, _ := list.list(t.Context(), false)
 		return all
 	}
 	if d := cmp.Diff([]api.Task{moving, failed, scrub}, listed()); d != "" {
@@ -59,8 +60,8 @@ func TestTasks(t *testing.T) {
 	v.Rollback = &catalog.Rollback{To: to}
 	work = Volume{Volume: v}
 	st.Snapshots = map[ids.Volume][]catalog.Snapshot{v.ID: {{ID: to, Name: "monday"}}}
-	back := api.Task{ID: "restore." + shown.ID, Kind: "restore", Volume: "vm1", State: "waiting", Seconds: -1,
-		Why: "to snapshot monday"}
+	back := api.Task{ID: task.Key("restore", v.ID, to), Kind: "restore", Volume: "vm1", State: "waiting",
+		Seconds: -1, Why: "to snapshot monday"}
 	if d := cmp.Diff([]api.Task{back}, listed()); d != "" {
 		t.Error(d)
 	}

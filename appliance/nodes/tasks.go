@@ -10,6 +10,7 @@ import (
 
 func (m *Manager) registerTasks(r *subject.Registry) {
 	r.AddTasks(Tasks)
+	r.AddOutcome(api.TaskRekey, task.EndsOnlyDone)
 }
 
 // Tasks is the task.Source for a change of the nodes' keys.

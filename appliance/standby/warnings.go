@@ -19,6 +19,24 @@ const minBehind = 30 * time.Minute
 
 func (m *Manager) registerTasks(r *subject.Registry) {
 	r.AddTasks(m.Tasks)
+	r.AddOutcome(api.TaskPromotion, promotionOutcome)
+	r.AddOutcome(api.TaskStandbyCopy, copyOutcome)
+}
+
+func promotionOutcome(st *catalog.State, _ task.Ref) task.Task {
+	outcome := st.Pairing.Outcome
+	if outcome != nil && outcome.Failure != "" {
+		return task.Fails(outcome.Failure)
+	}
+
+	return task.Of(outcome != nil, false)
+}
+
+// copyOutcome says that a copy is done when it has made a whole recovery point.
+func copyOutcome(st *catalog.State, t task.Ref) task.Task {
+	isNew := func(p catalog.RecoveryPoint) bool { return p.Whole && p.Made.After(t.Began) }
+
+	return task.Of(slices.ContainsFunc(st.Pairing.Points, isNew), st.Pairing.Primary != nil)
 }
 
 // Warnings returns the warnings about the pair of sites.

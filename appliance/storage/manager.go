@@ -82,6 +82,7 @@ type Cluster interface {
 type Controller interface {
 	replace.Controller
 	PoolAlmostFull(catalog.Place)
+	Unplaceable() map[ids.Volume]string
 }
 
 // Pools is the part of *pools.Pools that a Manager needs.
@@ -151,6 +152,8 @@ type Manager struct {
 	polledReports atomic.Pointer[map[ids.Node][]poolReport]
 	// measured has the volumes that CopySizes has measured lately.
 	measured recentVolumes
+	// nothingToMove is the state in which the latest plan of moves was final and empty, or is nil.
+	nothingToMove atomic.Pointer[catalog.State]
 }
 
 // New returns the Manager of a node. The loops that it registers have to be run as well.
@@ -160,8 +163,8 @@ func New(c Config) *Manager {
 	m.disks = disks.New(disks.Config{Name: c.Name, Root: "/", Cluster: c.Cluster, Log: c.Log,
 		State: func() string { return c.Node.StateDisk().Path }, Pools: c.Pools.Paths})
 	m.replacer = replace.New(replace.Config{Node: replaceAdapter{c.Admin, m}, Cluster: c.Cluster,
-		Controller: c.Controller,
-		Requests:   c.Requests, EventLog: c.EventLog, Log: c.Log})
+		Controller: c.Controller, Unplaceable: func() map[ids.Volume]string { return c.Controller.Unplaceable() },
+		Requests: c.Requests, EventLog: c.EventLog, Log: c.Log})
 	if c.File.State != "" {
 		m.growth = growth.Open(c.File.State, c.Log)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/appliance/storage/rebalance"
 	"github.com/pmsapp/pmsapp/appliance/storage/replace"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -47,6 +48,9 @@ func (m *Manager) MoveToPool(ctx context.Context, request string, v catalog.Volu
 	if err := m.mayMove(ctx, v, move); err != nil {
 		return err
 	}
+
+	api.NoteTask(ctx, task.OfPoolMove(v.ID, n.Name, to))
+
 	return m.cfg.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.MoveToPool{Volume: v.ID,
 		From: move.From.Pool, To: to, Why: catalog.WhyAsked, Limits: m.LimitsNow(ctx, w.OverSubscribe)}})
 }
@@ -89,6 +93,11 @@ func (m *Manager) rebalanceLoop() base.Loop {
 			c.Used, c.Controller = m.Measure(ctx, concerned), m.cfg.Controller.Status()
 		}
 		plan := planner.Decide(c)
+		if plan.IsFinal {
+			m.nothingToMove.Store(c.State)
+		} else {
+			m.nothingToMove.Store(nil)
+		}
 		for _, body := range plan.Commands {
 			if err := m.cfg.Requests.Propose(ctx, catalog.Command{Body: body}); err != nil {
 				m.cfg.Log.Info("a move between two pools was not recorded; it is decided again", "err", err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/appliance/storage/replace"
 	"github.com/pmsapp/pmsapp/internal/await"
@@ -169,10 +170,13 @@ func hasBegun(st *catalog.State, v catalog.Volume, move placement.Move) bool {
 // beginMove does what `volume replica move` does.
 func (m *Manager) beginMove(ctx context.Context, move placement.Move) (err error) {
 	if move.IsWithinNode() {
+		api.NoteTask(ctx, task.OfPoolMove(move.Volume, m.cfg.Cluster.State().NodeName(move.To.Node), move.To.Pool))
+
 		return m.cfg.Requests.Propose(ctx, catalog.Command{Body: catalog.MoveToPool{Volume: move.Volume,
 			From: move.From.Pool, To: move.To.Pool, Why: catalog.WhyAsked, Limits: m.LimitsNow(ctx, false)}})
 	}
 
+	api.NoteTask(ctx, task.OfNodeCopy(move.Volume, move.To.Node))
 	await.Within(ctx, busyWait, func() bool {
 		err = m.moveToOtherNode(ctx, move)
 		return !errors.Is(err, controller.ErrBusy) && !errors.Is(err, controller.ErrInProgress)

@@ -12,6 +12,7 @@ func (m *Manager) Register(r *subject.Registry) {
 	m.registerResyncThrottle(r)
 	m.registerScrub(r)
 	m.registerSpaceLayers(r)
+	m.registerIntendedTasks(r)
 	m.registerLUNThresholds(r)
 	m.registerSpaceProvisioning(r)
 	m.registerSpaceSettings(r)

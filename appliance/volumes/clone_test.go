@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/admin/luns"
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/monitor"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -71,10 +72,11 @@ func TestFailedFlatten(t *testing.T) {
 	st, _, web := template()
 	f := ShowFlatten(controller.VolumeStatus{Flatten: &mirror.FlattenStatus{Total: 8}, FlattenErr: "no space"})
 	list := monitor.TaskList{State: func() *catalog.State { return st },
+		Subjects: new(subject.Registry).Tasks,
 		Volumes: func(*catalog.State) []monitor.Volume {
 			return []monitor.Volume{{Volume: web, Shown: api.Volume{Flatten: f}}}
 		}}
-	if all, _ := list.Tasks(t.Context()); len(all) != 1 || all[0].State != "failed" ||
+	if all, _ := list.AllTasks(t.Context()); len(all) != 1 || all[0].State != "failed" ||
 		all[0].Why != "no space" {
 		t.Errorf("%+v", all)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -39,6 +40,7 @@ func (b *Backend) Resync(ctx context.Context, _, name string, r api.Resync) erro
 		if err := b.Controller.RestartResync(ctx, v.ID, p.Node); err != nil {
 			return err
 		}
+		api.NoteTask(ctx, task.OfNodeCopy(v.ID, p.Node))
 		begun++
 	}
 	switch {

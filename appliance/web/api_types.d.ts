@@ -2975,7 +2975,11 @@ export interface TakenBlocks {
 }
 
 export interface Task {
+  blocked?: boolean
+  cancellable?: boolean
   done: number
+  emptying?: Emptying
+  ended?: boolean
   eta_seconds: number
   from?: string
   id: string

@@ -94,6 +94,11 @@ var commandTable = map[string][]commandType{
 		commandOf[Withdraw]("withdraw", withdrawSince),
 	},
 
+	"tasks": {
+		commandOf[TrackTasks]("track-tasks", TaskResultsSince),
+		commandOf[EndTask]("end-task", TaskResultsSince),
+	},
+
 	"labels": {
 		commandOf[SetLabels]("set-labels", LabelsSince),
 	},

@@ -27,6 +27,9 @@ type Removal struct {
 	NewPath string   `json:"NewPath,omitempty"`
 	NewPool ids.Pool `json:"NewPool,omitzero"`
 
+	// Keep says that the leader only makes the new copies. The record then ends, and the pool or the node stays.
+	Keep bool `json:"Keep,omitempty"`
+
 	// Closing says that the pool is empty, and that its node may have been told to close it. From then on its drain
 	// cannot be cancelled.
 	Closing bool `json:"Closing,omitempty"`
@@ -99,7 +102,7 @@ func (s *State) checkRemoval(r Removal) error {
 		if _, isKnown := s.Nodes[r.By]; !isKnown {
 			return ErrNoNode
 		}
-		if r.By == r.Node || r != (Removal{Node: r.Node, By: r.By}) {
+		if r.By == r.Node || r != (Removal{Node: r.Node, By: r.By, Keep: r.Keep}) {
 			return invalid("the removal of %s names another node, and nothing else", n.Name)
 		}
 		return nil

@@ -80,6 +80,7 @@ func (s *State) beginRollback(c Command, b BeginRollback) error {
 	s.endOutcomes(v.ID) // they describe writes that are undone now
 	isFirst := v.Rollback == nil
 	v.Rollback, v.Cursors.Rollback = &b.Rollback, 0
+	v.RolledBackTo = ids.ID{}
 	s.setVolume(v)
 	if v.Share {
 		if err := s.beginShareRollback(&v, b.Tree); err != nil {
@@ -107,6 +108,9 @@ func (s *State) finishRollback(b FinishRollback) error {
 		return fmt.Errorf("%s is being rolled back to another snapshot: %w", v.Name, ErrInUse)
 	}
 	v.Rollback, v.Cursors.Rollback = nil, 0
+	if s.Upgraded >= TaskResultsSince {
+		v.RolledBackTo = b.To
+	}
 	s.setVolume(v)
 	return nil
 }

@@ -32,7 +32,7 @@ var harmlessWhileSuspended = map[string]string{
 	"a volume that is being restored cannot be demoted": `RestoreDone RestoreFailed RestoreProgress ResumeRestore
 		SwitchRestore OpenImport CheckpointImport FinishImport`,
 	"they only record something about the volume": `AddEvents KeepVolume RecordBootTest ReportConnector SetAlarms
-		SetPreferredServers RaiseIncident AcknowledgeIncidents RecordCorruption AcceptLoss`,
+		SetPreferredServers RaiseIncident AcknowledgeIncidents RecordCorruption AcceptLoss TrackTasks`,
 	"they are the pair's own commands": `ActivateVolumes BeginCopies DemoteVolumes MakeShare RecordCopies SaveCut
 		TrashStandbyVolume HoldServedVolumes`,
 }

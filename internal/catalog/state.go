@@ -146,6 +146,7 @@ type State struct {
 	Homes []HomeAddress `json:"Homes,omitempty"`
 	// Removals has the pools and nodes that the leader is to remove, the oldest first. It is never changed in place.
 	Removals []Removal `json:"Removals,omitempty"`
+	Tasks    TaskLog   `json:"Tasks,omitzero"`
 
 	Audit          AuditLog       `json:"Audit,omitzero"`
 	WebCertificate WebCertificate `json:"WebCertificate,omitzero"`
@@ -245,6 +246,8 @@ type Volume struct {
 	Foreign bool `json:"Foreign,omitempty"`
 	// Rollback is set while the volume is being rolled back to a snapshot. It is never changed in place.
 	Rollback *Rollback `json:"GoingBack,omitempty"`
+	// RolledBackTo is the snapshot of the latest rollback, if that was finished.
+	RolledBackTo ids.ID `json:"RolledBackTo,omitzero"`
 	// Scrub is the report of the last complete scrub, or nil if there was none. It is never changed in place.
 	Scrub *ScrubReport `json:"Scrub,omitempty"`
 	// ScrubDeadline is when the scrub that is due counts as overdue. It is zero while no scrub is known to be due.

@@ -69,6 +69,9 @@ func restoredState(old *State, lineage ids.Lineage, admin []byte, now time.Time)
 	s.PoolMoves = nil // they may have ended since the backup, so either copy of a replica may be the newer one
 	s.Removals = nil  // they may have been cancelled since
 	s.Maintenance, s.Votes = ids.Node{}, Votes{}
+	if s.Upgraded >= TaskResultsSince {
+		s.Tasks = TaskLog{Last: s.Base} // The former history may have given out further ids.
+	}
 	s.DiskEncryption.ConvertingNode, s.DiskEncryption.NodeStatus, s.DiskEncryption.Interrupt,
 		s.DiskEncryption.Spares = ids.Node{}, nil, false, nil
 	// The cluster that has made the backup may still have the home addresses.

@@ -120,6 +120,10 @@ func minVersion(b Body, since int) int {
 		if len(b.Report.Pools) > 0 {
 			since = max(since, CursorsSince)
 		}
+	case PutRemoval:
+		if b.Removal.Keep {
+			since = max(since, TaskResultsSince)
+		}
 	case SetNodeEncryption:
 		since = max(since, b.Lock.minVersion())
 	case PutSchedule:

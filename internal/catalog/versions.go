@@ -377,6 +377,8 @@ const (
 // Version 28 (release 0.8.0) keeps both versions of a doubtful block or file, gives exports to hosts, and bounds
 // directory pools.
 const (
+	// TaskResultsSince adds State.Tasks with its commands, Removal.Keep and Volume.RolledBackTo.
+	TaskResultsSince = 28
 	// From GrowingChecksumLogsSince on, a checksum log starts small, and grows with the writes.
 	GrowingChecksumLogsSince = 28
 	// From SealedSecretsSince on, backups of the catalog have their secrets sealed (SetCatalogKey).

@@ -16,6 +16,7 @@ const (
 	ChecksumMismatch = "checksum-mismatch"
 	CodeNeeded       = "code-needed"
 	EnrolmentNeeded  = "enrolment-needed"
+	Gone             = "gone"
 	Harm             = "harm"
 	InProgress       = "in-progress"
 	LastCopy         = "last-copy"
@@ -41,6 +42,7 @@ func Reasons() []Reason {
 		{ChecksumMismatch, "The volume of an import has other data than the checksum in the call says."},
 		{CodeNeeded, "The password is right, and the user has a second factor: repeat the call with `code`."},
 		{EnrolmentNeeded, "The cluster requires a second factor, and the user has to set one up first."},
+		{Gone, "The call is a repetition, and what it has made was deleted since."},
 		{Harm, "The call would do what `harms` lists: repeat it with their kinds in the header `Pmsapp-Accept`."},
 		{InProgress, "Other work has to end first, which can take hours."},
 		{LastCopy, "The call would give up a last copy: name that loss in `accept_loss`."},

@@ -81,7 +81,7 @@ func TestLongWorkIsListed(t *testing.T) {
 			return true
 		})
 	})
-	for _, state := range []string{"Running", "Waiting", "Failed"} {
+	for _, state := range []string{"Running", "Waiting", "Failed", "Done", "Cancelled"} {
 		delete(kinds, state)
 	}
 	for _, name := range slices.Sorted(maps.Keys(found)) {

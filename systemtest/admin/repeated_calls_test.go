@@ -61,6 +61,7 @@ func TestEachCallHappensOnce(t *testing.T) {
 		{"repetitions during a call, after it and at the next leader", scripted.repeatsEachCall},
 		{"each call beside itself", scripted.runsEachCallBesideItself},
 		{"late repetitions", scripted.repeatsLate},
+		{"repetitions after the deletion of what was made", scripted.repeatsAfterDeletion},
 		{"repetitions of calls that had nothing to do", scripted.repeatsIdleCalls},
 		{"a hundred calls at once", scripted.callsAtOnce},
 		{"calls during hand-overs", scripted.callsDuringHandOvers},
@@ -184,6 +185,24 @@ func (s scripted) repeatsEachCall() {
 		s.expectNoChange("after the first attempt", stage...)
 		s.handOver()
 		s.expectNoChange("at the next leader", stage...)
+	}
+}
+
+// repeatsAfterDeletion repeats all calls when the later ones have deleted what the earlier ones made.
+func (s scripted) repeatsAfterDeletion() {
+	calls := slices.Concat(s.stages("gone")...)
+	for _, c := range calls {
+		s.succeed("at first", c)
+	}
+
+	before := s.objects()
+	for _, c := range calls {
+		if refusal := s.send(c); strings.Contains(refusal, `"internal"`) {
+			s.T.Errorf("expected the first outcome of %v or a clear refusal, got %s", c, refusal)
+		}
+	}
+	if d := cmp.Diff(before, s.objects()); d != "" {
+		s.T.Errorf("expected the repetitions to bring nothing back:\n%s", d)
 	}
 }
 

@@ -73,6 +73,7 @@ var notCarried = map[string]string{
 		/v1/shares/{name}/reset-clock /v1/shares/{name}/uploads* /v1/imports* /v1/shares/{name}/files*
 		/v1/shares/{name}/folders /v1/shares/{name}/accept-files /v1/volumes/{name}/take-kept-blocks`,
 	"an inspection only reads a disk image":          `/v1/inspections`,
+	"each site has its own tasks":                    `/v1/tasks/*`,
 	"each site has its own warnings":                 `/v1/warnings/*`,
 	"pmsapp-guests compares the guests of two sites": `/v1/guests*`,
 	"they are the pair's own calls":                  `/v1/standby*`,

@@ -210,7 +210,7 @@ func TestPageShowsOnlyWhatTheLeaderAnswers(t *testing.T) {
 
 	part("tasks", func(b *browser) {
 		l.setResponse("/v1/tasks", `[{"id":"b","kind":"backup","title":"backup of vm1 to usb","volume":"vm1","job":"7",
-			"state":"running","done":1073741824,"total":4294967296,"eta_seconds":90},
+			"cancellable":true,"state":"running","done":1073741824,"total":4294967296,"eta_seconds":90},
 			{"id":"c","kind":"backup-check","title":"check of nas","state":"waiting","retrying":true,"why":"<b>off"},
 			{"id":"d","kind":"of-a-later-release","title":"work on node1","state":"running"}]`)
 		b.do("opening the tasks", chromedp.Navigate(s.URL+"/#/tasks"))

@@ -18,7 +18,7 @@ const (
 	userChanges       = catalog.AuditUserChanges
 	adminTokenChanges = "admin-token-changes"
 	programChanges    = "program-changes"
-	failedChanges     = "failed-changes"
+	failedChanges     = catalog.AuditFailedChanges
 	logins            = "logins"
 	failedLogins      = "failed-logins"
 )

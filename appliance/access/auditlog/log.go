@@ -86,6 +86,13 @@ func (l *Log) Audit(ctx context.Context, a api.Attempt) {
 	}
 }
 
+// Submission returns the entry for an attempt, for the catalog to add when the attempt's task ends.
+func (l *Log) Submission(a api.Attempt) catalog.AuditSubmission {
+	entry := entryOf(l.cfg.Cluster.State(), a, l.cfg.Name, time.Now())
+
+	return catalog.AuditSubmission{Category: categoryOf(a), Entry: entry}
+}
+
 // isInterrupted reports whether a change has ended with an error that leaves open whether it was committed. It must not
 // count as a failure, or a caller could hide a change among failures by hanging up at the right moment.
 func isInterrupted(ctx context.Context, a api.Attempt) bool {

@@ -38,7 +38,10 @@ type Backend struct {
 func New(c Config) *Backend { return &Backend{c, newRestoreTracker()} }
 
 // Register implements subject.Subject. The calls about backups are those of FromBackups.
-func (b *Backend) Register(r *subject.Registry) { b.registerSnapshotBrowse(r) }
+func (b *Backend) Register(r *subject.Registry) {
+	b.registerSnapshotBrowse(r)
+	r.AddOutcome(filesKey, b.restores.outcome)
+}
 
 // Close cancels the restores that are in progress, and waits for them.
 func (b *Backend) Close() { b.restores.close() }

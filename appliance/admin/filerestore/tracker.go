@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -80,18 +82,13 @@ func (r *restoreTracker) findOrStart(ctx context.Context, v catalog.Volume, requ
 	mine bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
+	api.NoteTask(ctx, task.Key(filesKey, v.ID, runOf(request)))
+
 	asked := api.Asked(ctx)
-	if x = r.all[v.ID]; x != nil {
-		select {
-		case <-x.done:
-			if x.request != request {
-				x = nil // it has ended, and this is another call
-			}
-		default:
-		}
-	}
+	x = r.all[v.ID]
 	switch {
-	case x == nil:
+	case x == nil, x.hasEnded() && x.request != request:
 	case x.request == request && !bytes.Equal(x.requestDigest, asked):
 		return nil, false, requests.KeyReusedError()
 	case x.request == request:
@@ -113,10 +110,8 @@ func (r *restoreTracker) findOrStart(ctx context.Context, v catalog.Volume, requ
 func (r *restoreTracker) end(x *restoreJob, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	select {
-	case <-x.done:
+	if x.hasEnded() {
 		return
-	default:
 	}
 	if x.err = err; errors.Is(err, api.ErrNoLeader) {
 		delete(r.all, x.volume)
@@ -165,17 +160,59 @@ func (r *restoreTracker) tasks(v ids.Volume) []task.Task {
 	r.mu.Lock()
 	x := r.all[v]
 	r.mu.Unlock()
-	if x == nil {
+	if x == nil || x.hasEnded() {
 		return nil
-	}
-	select {
-	case <-x.done:
-		return nil
-	default:
 	}
 	p := x.progress()
 	done := min(p.Files.Copied, p.Bytes)
-	return []task.Task{{ID: "restore." + v.String(), Kind: api.TaskRestore, Title: "restore of files in " + p.Volume,
-		Volume: p.Volume, State: task.Running, Why: x.describeSource(), Request: x.request,
-		Progress: task.Estimate(done, p.Bytes, done, time.Since(x.begun))}}
+	return []task.Task{{ID: task.Key(filesKey, v, runOf(x.request)), Kind: api.TaskRestore,
+		Title: "restore of files in " + p.Volume, Volume: p.Volume, State: task.Running, Why: x.describeSource(),
+		Request: x.request, Progress: task.Estimate(done, p.Bytes, done, time.Since(x.begun))}}
+}
+
+// filesKey is the first part of the key of a restore's task. The share and runOf follow.
+const filesKey = "restore-files"
+
+// runOf tells the restores in one share apart.
+func runOf(request string) string { return requests.Step(request, filesKey)[:12] }
+
+// outcome is the task.Outcome of restores. One that succeeds commits its request id (recordRestore).
+func (r *restoreTracker) outcome(st *catalog.State, ref task.Ref) task.Task {
+	v := ids.Volume(ref.ID(0))
+	isDone := slices.ContainsFunc(st.Requests, func(committed catalog.Request) bool {
+		request, _, _ := strings.Cut(committed.ID, "\n")
+		return runOf(request) == ref.Part(1)
+	})
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	t := task.Fails("the leader has changed; the same command goes on with the remaining files")
+	x := r.all[v]
+	isKnown := x != nil && runOf(x.request) == ref.Part(1)
+
+	switch {
+	case isKnown && !x.hasEnded():
+		t = task.Continues()
+	case isKnown && x.err != nil:
+		t = task.Fails(x.err.Error())
+	case isKnown && x.out.Files.Stayed > 0:
+		t = task.Fails("clients were using " + fileCount(x.out.Files.Stayed) + ", which did not change")
+	case isKnown || isDone:
+		t = task.Succeeded("")
+	}
+
+	t.Kind, t.Volume = api.TaskRestore, st.Volumes[v].Name
+	t.Title = "restore of files in " + t.Volume
+
+	return t
+}
+
+func (x *restoreJob) hasEnded() bool {
+	select {
+	case <-x.done:
+		return true
+	default:
+		return false
+	}
 }

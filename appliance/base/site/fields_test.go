@@ -55,7 +55,12 @@ const state = `
 	AuditSerial: Serial Writer
 	State: Audit
 	CallRecord: Digest Done Key Object Steps Until
-	State: Calls
+	State: Calls Tasks
+	TaskLog: Last Records
+	TaskRecord: Audit Began Call Details Event ID Key Kind Request State Title Volume Why
+	AuditSubmission: AuditSerial Category Entry
+	Removal: Keep
+	Volume: RolledBackTo
 	PoolArrival: Epoch Pool
 	BackupStats: Changed Damaged Full Read Seconds Sent Size
 	BackupID: Snapshot Volume

@@ -27,6 +27,7 @@ type Registry struct {
 	rpc      []cluster.Binding
 	loops    []base.Loop
 	sources  []task.Source
+	outcomes map[string]task.Outcome
 }
 
 // Add registers some subjects.
@@ -53,6 +54,24 @@ func (r *Registry) AddLoops(loops ...base.Loop) { r.loops = append(r.loops, loop
 
 // AddTasks adds a source to the list of tasks.
 func (r *Registry) AddTasks(source task.Source) { r.sources = append(r.sources, source) }
+
+// AddOutcome adds the function that tells how the tasks have ended whose keys have this first part.
+func (r *Registry) AddOutcome(first string, outcome task.Outcome) {
+	if r.outcomes == nil {
+		r.outcomes = map[string]task.Outcome{}
+	}
+
+	r.outcomes[first] = outcome
+}
+
+// Outcome is the task.Outcome of all subjects.
+func (r *Registry) Outcome(st *catalog.State, t task.Ref) task.Task {
+	if outcome := r.outcomes[t.First()]; outcome != nil {
+		return outcome(st, t)
+	}
+
+	return task.Task{}
+}
 
 // Bindings returns the handlers of all REST calls.
 func (r *Registry) Bindings() []api.Binding { return r.bindings }

@@ -26,6 +26,12 @@ func OfJob(j api.BackupJob) Task {
 	case api.JobClean:
 		t.Kind, t.Title = api.TaskBackupClean, "garbage collection of "+j.Repository
 	}
-	t.ID = string(t.Kind) + "." + j.ID
+	t.ID, t.Ended = Key(string(t.Kind), j.ID), j.Ended()
+	if j.Kind == api.JobRestore && j.State == api.JobFailed { // It stays until somebody repeats or cancels it.
+		t.Ended, t.Blocked = false, true
+	}
+	if !t.Ended && j.Kind != api.JobClean && j.ID != "" {
+		t.Stop = api.CallOf(api.CancelBackupJobEndpoint, nil, j.ID)
+	}
 	return t
 }

@@ -1,6 +1,6 @@
 // Package task defines the common type in which each subsystem describes its long-running work, so that one list can
-// show all of it (docs/adr/one-list-of-tasks.md). Nothing is registered or stored: a Source derives its tasks again for
-// each request.
+// show all of it (docs/adr/one-list-of-tasks.md). A Source derives its tasks again for each request, and an
+// Outcome tells how one has ended.
 package task
 
 import (
@@ -17,9 +17,9 @@ type Source func(st *catalog.State) []Task
 // Kind is the type of a long-running task, such as api.TaskResync. Package api lists them.
 type Kind string
 
-// Task is a long-running operation that has not finished. api.Task describes the fields.
+// Task is a long-running operation. api.Task describes the fields.
 type Task struct {
-	ID    string // unique among the tasks of all sources, and the same under every leader
+	ID    string // its key (see Key): unique among the tasks of all sources, and the same under every leader
 	Kind  Kind
 	Title string // names the task for people, without an article: "scrub of vm1"
 	State State
@@ -28,7 +28,11 @@ type Task struct {
 
 	Volume, Node, From, Pool, Repository string // names of what it is about, as far as they apply
 	Job, Request                         string
-	Retrying                             bool
+	Retrying, Ended, Blocked             bool
+	Emptying                             *api.Emptying
+
+	Intended bool      // the leader has not begun it yet
+	Stop     *api.Call // the call that cancels it; nil: there is none
 }
 
 // State tells whether a task is running, is waiting, or has failed.
@@ -63,5 +67,6 @@ func (t Task) ToAPI() api.Task {
 	}
 	return api.Task{ID: t.ID, Kind: string(t.Kind), Title: t.Title, State: string(t.State), Why: t.Why, Done: t.Done,
 		Total: t.Total, Seconds: t.Seconds, Volume: t.Volume, Node: t.Node, From: t.From, Pool: t.Pool,
-		Repository: t.Repository, Job: t.Job, Request: t.Request, Retrying: t.Retrying}
+		Repository: t.Repository, Job: t.Job, Request: t.Request, Retrying: t.Retrying, Ended: t.Ended,
+		Blocked: t.Blocked, Cancellable: t.Stop != nil, Emptying: t.Emptying}
 }

@@ -184,7 +184,7 @@ func (p *plan) addReplacement(at catalog.Place, isThere bool, start step, noun s
 		func(c lastcopy.Copy) bool { return !c.IsAway })
 	hasConsent := lastcopy.CheckConsent(p.State, noun, losses, nil) == nil
 
-	start.Done = !isThere || (r.Replace || !r.By.IsZero()) && hasConsent
+	start.Done = !isThere || ((r.Replace || !r.By.IsZero()) && !r.Keep && hasConsent)
 	p.add(start)
 
 	s := p.add(step{Title: "Copy the data, and remove the old " + noun, Done: !isThere && !isOrdered,

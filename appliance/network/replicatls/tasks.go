@@ -9,6 +9,7 @@ import (
 
 func (s *Switch) registerTasks(r *subject.Registry) {
 	r.AddTasks(Tasks)
+	r.AddOutcome(api.TaskEncryption, task.EndsOnlyDone)
 }
 
 // Tasks returns one running task while the sessions between nodes are being replaced, after a change of the encryption

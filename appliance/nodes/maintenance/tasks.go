@@ -9,6 +9,7 @@ import (
 
 func (k *Service) registerTasks(r *subject.Registry) {
 	r.AddTasks(Tasks)
+	r.AddOutcome(api.TaskMaintenance, task.EndsOnlyDone)
 }
 
 // Tasks is a task.Source. It returns one task if a node is in maintenance, and otherwise nil.
@@ -18,7 +19,8 @@ func Tasks(st *catalog.State) []task.Task {
 		return nil
 	}
 	t := task.Task{ID: "maintenance." + n.ID.String(), Kind: api.TaskMaintenance, Title: "maintenance of " + n.Name,
-		State: task.Running, Node: n.Name, Why: "pmsapp status shows whether " + n.Name + " may be shut down"}
+		State: task.Running, Node: n.Name, Why: "pmsapp status shows whether " + n.Name + " may be shut down",
+		Stop: api.CallOf(api.EndMaintenanceEndpoint, nil, n.Name)}
 	if st.Window.Overdue {
 		t.State, t.Why = task.Waiting, "it lasts longer than expected; pmsapp node maintenance "+n.Name+" --end ends it"
 	}

@@ -54,6 +54,29 @@ func isDue(f health.Facts, n health.Node) bool {
 
 func (s *Service) registerTasks(r *subject.Registry) {
 	r.AddTasks(s.Tasks)
+	r.AddOutcome(api.TaskUpdate, s.outcome)
+}
+
+// outcome is the task.Outcome of a rolling update. The appliances keep its records until the next one.
+func (s *Service) outcome(_ *catalog.State, ref task.Ref) (t task.Task) {
+	f := s.cfg.Status.LatestFacts()
+	if !f.Leading || f.Now.Before(ref.Began) || f.RunningUpdate() == ref.Part(0) {
+		return task.Continues()
+	}
+
+	for _, n := range f.Appliances() {
+		switch r := recordOf(n); {
+		case r.Run != ref.Part(0):
+		case r.Failure.Reason != "":
+			return task.Fails(r.Failure.Reason)
+		case r.Cancelled:
+			t = task.Cancels("")
+		case t.State == "":
+			t = task.Succeeded("")
+		}
+	}
+
+	return t
 }
 
 // Tasks is a task.Source. It returns one task while a rolling update is under way.
@@ -64,6 +87,7 @@ func (s *Service) Tasks(*catalog.State) []task.Task {
 	}
 
 	next := plan(f, s.cfg.Status.ShowMaintenance(f))
-	return []task.Task{{ID: "update", Kind: api.TaskUpdate, Title: "update of the appliances", State: task.Running,
-		Node: next.node.Name, Why: next.progress}}
+	return []task.Task{{ID: task.Key(api.TaskUpdate, f.RunningUpdate()), Kind: api.TaskUpdate,
+		Title: "update of the appliances", State: task.Running, Node: next.node.Name, Why: next.progress,
+		Stop: api.CallOf(api.CancelUpdatesEndpoint, nil)}}
 }

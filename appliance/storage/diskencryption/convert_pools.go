@@ -110,6 +110,7 @@ func (m *Manager) describePoolProgress(st *catalog.State, t *task.Task) {
 	for _, n := range st.PresentNodes() {
 		if plain := st.UnencryptedPoolPaths(n); t.Why == "" && len(plain) > 0 {
 			t.Node, t.Pool = n.Name, plain[0]
+			t.Blocked = !hasRemoval(st, n.Name)
 			t.Why = fmt.Sprintf("a pool is still unencrypted: pmsapp pool replace %s %s NEW-DISK", n.Name,
 				humanize.Word(t.Pool))
 		}

@@ -16,6 +16,9 @@ import (
 
 func (m *Manager) registerTasks(r *subject.Registry) {
 	r.AddTasks(m.Tasks)
+	r.AddOutcome(api.TaskDiskEncryption, func(st *catalog.State, _ task.Ref) task.Task {
+		return task.Of(st.DiskEncryption.IsOn(), false)
+	})
 }
 
 // Status describes the disk encryption of the cluster and of each node. It returns nil for a cluster without

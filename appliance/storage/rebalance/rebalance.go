@@ -32,6 +32,8 @@ type Plan struct {
 	// CrossNode is a replica that has to go to another node, because its own has no pool of the volume's class; nil:
 	// none.
 	CrossNode *placement.Move
+	// IsFinal says that nothing moves or is to move, and that waiting does not change this.
+	IsFinal bool
 }
 
 // VolumesToMeasure returns the volumes whose current space usage Decide needs. In most clusters there are none.
@@ -81,6 +83,11 @@ func (p *Planner) Decide(c capacity.Cluster) (plan Plan) {
 		} else {
 			plan.CrossNode = &m
 		}
+	}
+
+	plan.IsFinal = len(plan.Commands) == 0 && plan.CrossNode == nil && len(goal.Settled) == len(c.State.Nodes)
+	for _, v := range c.State.Volumes {
+		plan.IsFinal = plan.IsFinal && len(v.Leaving) == 0
 	}
 
 	return plan

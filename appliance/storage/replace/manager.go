@@ -71,6 +71,9 @@ type Config struct {
 	Requests   requests.Proposer
 	EventLog   *events.Log
 	Log        *slog.Logger
+
+	// Unplaceable returns the volumes for which the controller has no place, each with the reason.
+	Unplaceable func() map[ids.Volume]string
 }
 
 // Manager decommissions pools and nodes. Its methods are safe for concurrent use.

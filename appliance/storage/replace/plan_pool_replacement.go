@@ -16,6 +16,7 @@ type poolReplacement struct {
 	path         string // the new pool, as the admin has named it; empty: existing pools take over
 	to           scope  // the node, and the new pool if the node has it yet
 	hasBegun     bool   // an earlier call has been accepted
+	keep         bool   // the old pool is not closed
 
 	spare *catalog.SpareDisk // the spare disk, if the pool is replaced to encrypt it; else nil
 }

@@ -14,9 +14,9 @@ import (
 // This file lets the leader finish a removal after the admin's client has disconnected. It uses the same functions as
 // the calls, but never says Yes. It gives up only those last copies whose loss a call has accepted.
 
-// clientGracePeriod is how long after a client's last API call the leader waits before it advances the removal by
-// itself. Some results are returned only once, such as that the node's configuration still names the pool, so a client
-// that waits should take the steps itself.
+// clientGracePeriod is how long after a repeated call the leader waits before it advances the removal by itself. Some
+// results are returned only once, such as that the node's configuration still names the pool, so a client that waits by
+// repeating its call should take the steps itself.
 const clientGracePeriod = 5 * time.Second
 
 // advanceRemovals takes the next step of each removal that no client is driving.
@@ -40,18 +40,18 @@ func (m *Manager) advanceRemoval(ctx context.Context, r catalog.Removal) error {
 		return nil
 	}
 	if isObsolete(st, r) {
-		return m.updateRemoval(ctx, "", r, false, true)
+		return m.c.Requests.Propose(ctx, catalog.Command{Body: catalog.EndRemoval{Node: r.Node, Pool: r.Pool}})
 	}
 	out, next, err := m.removalStep(ctx, st.Nodes[r.Node], r)
 	if m.status.recordStep(r, out, err, time.Time{}); err != nil {
 		return err
 	}
-	if out.Done {
+	if out.Done && !r.Keep {
 		to := r.NewPath + st.Nodes[r.By].Name // one of them is empty
 		m.c.EventLog.Add(event.Event{Kind: event.RemovalDone,
 			Args: event.Args{Name: st.Nodes[r.Node].Name, Pool: r.Path, To: to}})
 	}
-	return m.updateRemoval(ctx, "", next, false, out.Done) // only a call may record a removal that is not there
+	return m.updateRemoval(ctx, "", next, false, out)
 }
 
 // isObsolete reports whether an admin has added the old pool again, or has removed the new one. Continuing the removal
@@ -79,10 +79,11 @@ func (m *Manager) removalStep(ctx context.Context, n catalog.Node, r catalog.Rem
 	}
 	switch {
 	case r.Pool.IsZero():
-		out, err = m.replaceNode(ctx, request, n, n.Name, api.ReplaceNode{By: r.By.String(), Remove: true})
+		out, err = m.replaceNode(ctx, request, n, n.Name, api.ReplaceNode{By: r.By.String(), Remove: !r.Keep})
 	case r.Replace:
 		var s poolReplacement
-		out, s, err = m.replacePool(ctx, request, poolReplaceRequest{old: old, by: newPoolName(n, r), recorded: true})
+		out, s, err = m.replacePool(ctx, request,
+			poolReplaceRequest{old: old, by: newPoolName(n, r), recorded: true, keep: r.Keep})
 		if !s.to.pool.IsZero() {
 			r.NewPool = s.to.pool
 		}

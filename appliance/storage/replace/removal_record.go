@@ -2,6 +2,7 @@ package replace
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 	"time"
 
@@ -27,43 +28,84 @@ func (m *Manager) lockNode(ctx context.Context, node string) (end func(), err er
 	}
 }
 
+// isLocked reports whether a step is under way, so that the catalog may show only a part of it.
+func (m *Manager) isLocked(n ids.Node) bool {
+	taken, isKnown := m.nodeLocks.Load(n)
+
+	return isKnown && len(taken.(chan struct{})) > 0
+}
+
 // recordTimeout is how long a call tries to record its removal after its client has gone.
 const recordTimeout = 10 * time.Second
 
 // recordRemoval updates the recorded removal in the catalog after an API call was accepted. r is what the call asks
-// for, and out is its response. The newest call wins. If it asks for something other than the recorded removal, the
-// recorded one is cancelled or, if the parameter finish is set, replaced by r.
-func (m *Manager) recordRemoval(ctx context.Context, request string, r catalog.Removal, finish bool,
+// for, and out is its response. The newest call wins.
+func (m *Manager) recordRemoval(ctx context.Context, request string, r catalog.Removal,
 	out api.Emptying) (api.Emptying, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
 	if request != "" { // a call that arrives again after a cancellation must not record the removal again
 		request = requests.Step(request, "finish")
 	}
-	err := m.updateRemoval(ctx, request, r, finish, out.Done)
-	if _, out.Finishes = m.c.Cluster.State().RemovalOf(r.Node, r.Pool); out.Finishes {
-		m.status.recordStep(r, out, nil, time.Now())
+
+	var repeated time.Time
+	if _, has := m.c.Cluster.State().RemovalOf(r.Node, r.Pool); has {
+		repeated = time.Now()
 	}
+
+	err := m.updateRemoval(ctx, request, r, true, out)
+
+	st := m.c.Cluster.State()
+	recorded, has := st.RemovalOf(r.Node, r.Pool)
+	out.Finishes = has && !recorded.Keep
+
+	switch {
+	case has:
+		m.status.recordStep(r, out, nil, repeated)
+		api.NoteTask(ctx, removalKey(recorded))
+	case !out.Done && !r.Replace && (scope{st.Nodes[r.Node], r.Pool}).isDrained(st) && !r.Pool.IsZero():
+		api.NoteTask(ctx, drainKey(r.Node, r.Pool))
+	}
+
 	return out, err
 }
 
-// updateRemoval records, updates or ends the removal r in the catalog. The parameter finish asks that the leader
-// completes the removal by itself; only then is a new removal recorded. A recorded removal ends if the parameter done
-// is set, or if r has another destination and finish is not set.
-func (m *Manager) updateRemoval(ctx context.Context, request string, r catalog.Removal, finish, done bool) error {
+// updateRemoval records, updates or ends the removal r in the catalog, after a step with the outcome out. Only a call
+// may record a new one. The command that ends a removal that is done also has the result of its task.
+func (m *Manager) updateRemoval(ctx context.Context, request string, r catalog.Removal, isCall bool,
+	out api.Emptying) error {
 	st := m.c.Cluster.State()
 	was, has := st.RemovalOf(r.Node, r.Pool)
 	r.Closing = was.Closing
-	isWanted := !done && (finish || has && hasSameTarget(was, r))
-	switch put := (catalog.PutRemoval{Removal: r}); {
+	put := catalog.PutRemoval{Removal: r}
+	end := catalog.Batch{catalog.EndRemoval{Node: r.Node, Pool: r.Pool}}
+
+	// A drain needs no record to go on. A removal can be recorded only once its pool is drained.
+	isDrain := r.Keep && !r.Replace && r.By.IsZero()
+	isWanted := !out.Done && !isDrain && (isCall || has) && st.DryRun(time.Now(), put) == nil
+
+	switch {
 	case isWanted && has && was == r:
 		return nil
-	case isWanted && st.DryRun(time.Now(), put) == nil: // not before the pool is drained
+	case isWanted:
 		return m.c.Requests.Propose(ctx, catalog.Command{Request: request, Body: put})
-	case has:
-		return m.c.Requests.Propose(ctx, catalog.Command{Body: catalog.EndRemoval{Node: r.Node, Pool: r.Pool}})
+	case out.Done && st.MayWrite(catalog.TaskResultsSince) == nil: // The removal of a node has dropped its record.
+		details, _ := json.Marshal(out.After(m.status.lastStepOf(r).out)) // It can always be encoded.
+		end = append(end, catalog.EndTask{Key: removalKey(r), State: api.TaskDone, Details: string(details)})
+	case !has:
+		return nil
 	}
-	return nil
+
+	return m.c.Requests.Propose(ctx, catalog.Command{Body: end})
+}
+
+// asAsked returns the removal that a call asks for. One that only repeats a recorded removal without `finish` does not
+// take that back.
+func asAsked(st *catalog.State, r catalog.Removal, finish bool) catalog.Removal {
+	was, has := st.RemovalOf(r.Node, r.Pool)
+	r.Keep = !finish && (!has || was.Keep || !hasSameTarget(was, r))
+
+	return r
 }
 
 // hasSameTarget reports whether two removals of one pool or node send its replicas to the same place.

@@ -25,8 +25,9 @@ func TestNoOrderNoRemoval(t *testing.T) {
 		for n := 0; !out.Done; n++ {
 			var err error
 			out, err = j.call(t.Context(), w.manager(), api.NewRequest(), false)
-			if err != nil || n == 20 || len(w.State().Removals) > 0 {
-				t.Fatalf("got %+v and %v, want the repeated call to finish without a record", out, err)
+			removes := func(r catalog.Removal) bool { return !r.Keep }
+			if err != nil || n == 20 || slices.ContainsFunc(w.State().Removals, removes) {
+				t.Fatalf("got %+v and %v, want the repeated call to finish without an order to remove", out, err)
 			}
 			w.pass(time.Second)
 		}
@@ -131,9 +132,62 @@ func TestTasks(t *testing.T) {
 				w.changeLeader()
 			}
 			w.isPaused = false
-			if w.pass(time.Minute); len(w.manager().Tasks(w.State())) > 0 {
+			w.pass(time.Minute)
+
+			// A disk at the old pool's path gets its copies only after the step that the leader must not take.
+			left := slices.DeleteFunc(w.manager().Tasks(w.State()), func(x task.Task) bool {
+				return !finish && strings.Contains(x.Why, "needs the path of the old pool")
+			})
+			if len(left) > 0 {
 				t.Errorf("with finish %v, at the end: %+v", finish, w.manager().Tasks(w.State()))
 			}
 		})
 	}
+}
+
+// TestResultOfARemoval: only a removal that reaches its end is done, also at the next leader.
+func TestResultOfARemoval(t *testing.T) {
+	for _, want := range []task.State{api.TaskDone, api.TaskCancelled} {
+		eachJob(t, func(t *testing.T, j job) {
+			w, _ := j.begin(t, true)
+			ref := task.Ref{Key: w.manager().Tasks(w.State())[0].ID}
+			w.Do(catalog.TrackTasks{Records: []catalog.TaskRecord{{Key: ref.Key}}})
+			if w.manager().outcome(w.State(), ref).Ended {
+				t.Fatal("expected no result while the removal is recorded")
+			}
+
+			if want == api.TaskCancelled {
+				if err := j.cancel(w); err != nil {
+					t.Fatal(err)
+				}
+			}
+			w.changeLeader()
+			w.pass(time.Minute)
+
+			stored, _ := w.State().Tasks.Newest(ref.Key)
+			got := w.manager().outcome(w.State(), ref)
+			if got.State != want || (stored.State == api.TaskDone) != (want == api.TaskDone) {
+				t.Errorf("expected %s, got the evidence %+v and the record %+v", want, got, stored)
+			}
+		})
+	}
+}
+
+// TestKeptNodeIsEmptiedWithoutItsClient: the first call adds only the copies, and the leader takes the other steps.
+func TestKeptNodeIsEmptiedWithoutItsClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		st := w.State()
+		by, _ := w.manager().c.Node.Named("node1")
+		w.Do(catalog.PutRemoval{Removal: catalog.Removal{Node: w.old.Node, By: by.ID, Keep: true}})
+		ref := task.Ref{Key: w.manager().Tasks(w.State())[0].ID}
+
+		w.changeLeader()
+		w.pass(time.Minute)
+
+		got := w.manager().outcome(w.State(), ref)
+		if got.State != api.TaskDone || !w.hasOld() || !w.isDrained() || len(w.State().Nodes) != len(st.Nodes) {
+			t.Errorf("expected an empty node that stays, got %+v and %+v", got, w.State().Nodes)
+		}
+	})
 }

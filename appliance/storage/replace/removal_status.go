@@ -21,11 +21,12 @@ type removalStatus struct {
 
 // lastStep is the outcome of the latest step in the drain or removal of one pool or node.
 type lastStep struct {
-	called    time.Time // when a client last took a step
-	why       []string  // what holds the work up
-	isRefused bool      // the step was refused
-	left      int64     // bytes that the new copies have yet to get
-	most      int64     // the most bytes that were left at any time
+	out       *api.Emptying // nil until a step has succeeded
+	called    time.Time     // when a client last repeated its call
+	why       []string      // what holds the work up
+	isRefused bool          // the step was refused
+	left      int64         // bytes that the new copies have yet to get
+	most      int64         // the most bytes that were left at any time
 }
 
 func placeOf(r catalog.Removal) catalog.Place { return catalog.Place{Node: r.Node, Pool: r.Pool} }
@@ -46,12 +47,13 @@ func (s *removalStatus) change(at catalog.Place, f func(*lastStep)) lastStep {
 	return last
 }
 
-// recordStep keeps the outcome of a step. The parameter called is the time of the client's API call, or zero if the
-// leader has taken the step by itself.
+// recordStep keeps the outcome of a step. The parameter called is the time of a client's repeated call, and
+// otherwise zero.
 func (s *removalStatus) recordStep(r catalog.Removal, out api.Emptying, err error, called time.Time) {
 	s.change(placeOf(r), func(last *lastStep) {
 		last.called, last.why, last.isRefused = called, describeObstacles(out, err), err != nil
 		if err == nil {
+			last.out = new(out.After(last.out))
 			last.left, last.most = out.BytesLeft, max(last.most, out.BytesLeft)
 		}
 	})

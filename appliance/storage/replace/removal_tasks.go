@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // drainsAndRemovals returns the recorded removals. For each drain that is not part of a removal, it adds a placeholder
@@ -34,6 +35,63 @@ func orderedRemovals(st *catalog.State) []catalog.Removal {
 
 func (m *Manager) registerTasks(r *subject.Registry) {
 	r.AddTasks(m.Tasks)
+	r.AddOutcome(emptying, m.outcome)
+}
+
+// The key of a task consists of the word emptying, the node and the pool. That of a recorded removal also has its goal.
+const (
+	emptying     = "empty"
+	goalRemoved  = "remove"
+	goalReplaced = "keep"
+)
+
+func drainKey(node ids.Node, pool ids.Pool) string { return task.Key(emptying, node, pool) }
+
+func removalKey(r catalog.Removal) string {
+	if r.Keep {
+		return task.Key(emptying, r.Node, r.Pool, goalReplaced)
+	}
+
+	return task.Key(emptying, r.Node, r.Pool, goalRemoved)
+}
+
+// outcome is the task.Outcome of drains and removals. A removal that reaches its end stores its result with its last
+// step. Without that result, success needs more evidence than the step does: no volume may lack a copy.
+func (m *Manager) outcome(st *catalog.State, ref task.Ref) (t task.Task) {
+	id, goal := ids.Node(ref.ID(0)), ref.Part(2)
+	n, hasNode := st.Nodes[id]
+	if !hasNode && !slices.Contains(st.Removed, id) {
+		return t
+	}
+
+	s := scope{n, ids.Pool(ref.ID(1))}
+	_, hasPool := n.PoolWithID(s.pool)
+	isGone := !hasNode || (!s.pool.IsZero() && !hasPool)
+	_, isOrdered := st.RemovalOf(id, s.pool)
+	lacksCopy := func(v catalog.Volume) bool {
+		isFilled := func(p catalog.Place) bool { return isNew(v, p) }
+		return v.MissingReplicas() > 0 || slices.ContainsFunc(v.Replicas, isFilled)
+	}
+
+	switch {
+	case isOrdered || m.isLocked(id):
+		t = task.Continues()
+	case !isGone && (goal == goalRemoved || !s.isDrained(st)):
+		t = task.Cancels("")
+	case goal != "" && len(volumesWhere(st, lacksCopy)) > 0:
+		t = task.Cancels("it has ended before all volumes had their copies")
+	case !isGone && len(inTrash(st, s)) > 0:
+		t = task.Task{State: task.Waiting, Why: "volumes in the trash still have replicas there"}
+	default:
+		t = task.Of(isGone || len(volumesWhere(st, s.hasReplicaOf)) == 0, true)
+	}
+
+	t.Kind = api.TaskDrain
+	if goal == goalRemoved {
+		t.Kind = api.TaskReplace
+	}
+
+	return t
 }
 
 // Tasks returns a task for each recorded removal, and for each drain that has replicas left to move. It is a
@@ -42,16 +100,31 @@ func (m *Manager) Tasks(st *catalog.State) (all []task.Task) {
 	for _, r := range drainsAndRemovals(st) {
 		s := scope{st.Nodes[r.Node], r.Pool}
 		_, isOrdered := st.RemovalOf(r.Node, r.Pool)
-		if !isOrdered && len(volumesWhere(st, s.hasReplicaOf)) == 0 {
+		left := volumesWhere(st, s.hasReplicaOf)
+		if !isOrdered && len(left) == 0 {
 			continue
 		}
+
 		last := m.refreshStatus(st, r)
-		t := task.Task{ID: "empty." + r.Node.String() + "." + r.Pool.String(), Kind: api.TaskDrain, State: task.Running,
+		cancel := api.Drain{Cancel: true}
+		if !r.Pool.IsZero() {
+			cancel.Pool = r.Pool.String()
+		}
+
+		t := task.Task{ID: removalKey(r), Kind: api.TaskDrain, State: task.Running,
 			Title: taskTitle(st, r, isOrdered), Node: s.node.Name, Pool: r.Path, Why: strings.Join(last.why, "; "),
-			Done: last.most - last.left, Total: last.most, Seconds: -1}
+			Done: last.most - last.left, Total: last.most, Seconds: -1,
+			Stop: api.CallOf(api.DrainEndpoint, cancel, s.node.Name)}
 		if isOrdered {
+			t.Emptying, t.Blocked = last.out, last.out != nil && last.out.HasNoSpace()
+		} else {
+			t.ID = drainKey(r.Node, r.Pool)
+			t.Why, t.Blocked = m.drainObstacle(left)
+		}
+		if isOrdered && !r.Keep {
 			t.Kind = api.TaskReplace
 		}
+
 		if last.isRefused {
 			t.State = task.Failed
 		} else if t.Why != "" {
@@ -60,6 +133,16 @@ func (m *Manager) Tasks(st *catalog.State) (all []task.Task) {
 		all = append(all, t)
 	}
 	return all
+}
+
+// drainObstacle returns why the first of some replicas cannot move, if none of them can.
+func (m *Manager) drainObstacle(left []catalog.Volume) (why string, isBlocked bool) {
+	unplaceable := m.c.Unplaceable()
+	if slices.ContainsFunc(left, func(v catalog.Volume) bool { return unplaceable[v.ID] == "" }) {
+		return "", false
+	}
+
+	return unplaceable[left[0].ID], true
 }
 
 // refreshStatus returns the status of a drain or a removal. If there is no replacing pool or node, it first estimates
@@ -92,6 +175,10 @@ func taskTitle(st *catalog.State, r catalog.Removal, isOrdered bool) string {
 		return "drain of " + node
 	case !isOrdered:
 		return "evacuation of " + pool
+	case r.Keep && r.Pool.IsZero():
+		return "move of the replicas of " + node + " to " + st.Nodes[r.By].Name
+	case r.Keep:
+		return "move of the replicas of " + pool
 	case r.Pool.IsZero():
 		return "replacement of " + node + " by " + st.Nodes[r.By].Name
 	case !r.Replace:

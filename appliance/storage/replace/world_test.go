@@ -47,7 +47,8 @@ func newWorld(t *testing.T) *world {
 		dead: map[ids.Pool]bool{}, closed: map[ids.Pool]bool{}}
 	log := slog.New(slog.DiscardHandler)
 	for _, n := range w.Nodes {
-		w.managers = append(w.managers, New(Config{Node: standIn{w, n}, Cluster: n, Controller: standIn{w, n},
+		w.managers = append(w.managers, New(Config{Unplaceable: func() map[ids.Volume]string { return nil },
+			Node: standIn{w, n}, Cluster: n, Controller: standIn{w, n},
 			Requests: n.Requests(), EventLog: events.New(nil, n.State, log), Log: log}))
 	}
 	w.old = w.Volume("vm", 1<<20, w.Nodes[2], w.Nodes[1]).Replicas[0]

@@ -67,8 +67,8 @@ const failures = { role: 'not allowed', token: 'refused', wait: 'refused', 'no-l
 /** @param {Entry} e */
 function row(e) {
   const hint = [e.first && `${digits(e.count)} times since ${time(e.first)}`, e.call]
-  const result = e.result === 'ok' ? badge('good', 'done') : e.result === 'unfinished' ? badge('busy', 'begun')
-    : badge('bad', failures[e.result] ?? 'failed')
+  const result = e.result === 'ok' ? badge('good', 'done') : e.result === 'unfinished' ? badge('quiet', 'not finished')
+    : e.result === 'cancelled' ? badge('quiet', 'cancelled') : badge('bad', failures[e.result] ?? 'failed')
   return { key: String(e.number), cells: [h('time', { datetime: e.time, title: ago(e.time) }, time(e.time)),
     e.who ?? 'somebody', e.from ?? '',
     h('div', {}, e.action, hint.map(text => text && hintLine(text))), result] }

@@ -37,7 +37,7 @@ export const jobBar = j => progressBar(titleOf(j), j.done, j.total, [(j.volumes?
  * cancels is the button that cancels a backup or a restore. `what` names the job.
  * @type {(id: string, kind: string, what: string) => any}
  */
-export const cancels = (id, kind, what) => asks({ text: `Cancel the ${kind}`, key: `cancel-${id}`, title: `Cancel the ${what}`,
+const cancels = (id, kind, what) => asks({ text: `Cancel the ${kind}`, key: `cancel-${id}`, title: `Cancel the ${what}`,
   says: kind === 'backup' ? 'Backups that are complete stay.' : 'The new volume is not filled any further. The backup stays as it is.',
   change: { method: 'DELETE', path: path('backup-jobs', id) }, cli: `pmsapp backup cancel ${shell(id)}` })
 

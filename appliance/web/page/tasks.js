@@ -4,7 +4,7 @@ import { redraw, want } from './store.js'
 import { bytes, parseRate, shell, span } from './format.js'
 import { badge, bar, hintLine, table, timeAgo, whenLoaded } from './parts.js'
 import { asks, form } from './form.js'
-import { cancels } from './backup_jobs.js'
+import { path } from './api.js'
 import { choose, query } from './list.js'
 import { heading } from './widgets.js'
 import { eventList, newest } from './events.js'
@@ -36,17 +36,18 @@ const limitButton = r => dialogButton('Limit resyncs', () => form({
   cli: f => `pmsapp resync limit ${shell(f.limit || 'MIB')}`,
 }))
 
-/** jobKinds has the tasks that can be cancelled, each with the kind of its job. */
-const jobKinds = new Map([['backup', 'backup'], ['backup-restore', 'restore']])
+/** @type {(t: import('../api_types.js').Task) => any} */
+const cancelButton = t => asks({ text: `Cancel the ${t.title?.split(' ')[0]}`, key: `cancel-${t.id}`, title: `Cancel the ${t.title}`,
+  says: 'What the task has done so far stays.', change: { method: 'DELETE', path: path('tasks', t.id) }, cli: `pmsapp task cancel ${shell(t.id)}` })
 
 /** taskRow shows a task. */
 function taskRow(t) {
-  const title = t.title, runs = t.state === 'running', kind = t.job && jobKinds.get(t.kind)
+  const title = t.title, runs = t.state === 'running'
   const named = title[0].toUpperCase() + title.slice(1)
   return { key: t.id, cells: [named, t.volume ? h('a', { href: `#/volumes/${encodeURIComponent(t.volume)}` }, t.volume) : '',
-    [badge(t.state === 'failed' || t.retrying ? 'bad' : 'busy', t.retrying ? 'retrying' : t.state), t.why ? hintLine(t.why) : ''],
+    [badge(t.state === 'failed' || t.retrying || t.blocked ? 'bad' : 'busy', t.retrying ? 'retrying' : t.state), t.why ? hintLine(t.why) : ''],
     t.total > 0 ? bar(named, t.done, t.total, `${bytes(t.done)} of ${bytes(t.total)}`) : '',
-    runs && t.eta_seconds >= 1 ? span(t.eta_seconds) : '', kind ? cancels(t.job, kind, title) : ''] }
+    runs && t.eta_seconds >= 1 ? span(t.eta_seconds) : '', t.cancellable ? cancelButton(t) : ''] }
 }
 
 function running() {

@@ -1,0 +1,159 @@
+package monitor
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+func noQuorum(context.Context, catalog.Command) (catalog.Result, error) {
+	return catalog.Result{}, catalog.ErrUnknown
+}
+
+// leaderWithClone is a leader whose catalog has one clone, which is being flattened.
+type leaderWithClone struct {
+	TaskList
+	st    *catalog.State
+	clone catalog.Volume
+}
+
+func newLeaderWithClone(upgraded int) *leaderWithClone {
+	l := &leaderWithClone{st: catalog.Empty()}
+	l.st.Upgraded = upgraded
+	l.clone = catalog.Volume{ID: ids.NewVolume(), Name: "pve-web", Flatten: true, Source: &catalog.CloneSource{}}
+
+	l.TaskList = TaskList{
+		State: func() *catalog.State {
+			l.st.Volumes = map[ids.Volume]catalog.Volume{l.clone.ID: l.clone}
+			return l.st
+		},
+		Volumes:  func(*catalog.State) []Volume { return []Volume{{Volume: l.clone}} },
+		Subjects: func(*catalog.State) []task.Task { return nil },
+		Outcome:  func(*catalog.State, task.Ref) task.Task { return task.Task{} },
+		Leads:    func() bool { return true },
+		Propose: func(_ context.Context, c catalog.Command) (_ catalog.Result, err error) {
+			l.st, err = l.st.After(c.Time, c.Body)
+			return catalog.Result{}, err
+		},
+	}
+
+	return l
+}
+
+func (l *leaderWithClone) listedID(t *testing.T) string {
+	t.Helper()
+	all, err := l.list(t.Context(), true)
+	if err != nil || len(all) != 1 {
+		t.Fatalf("expected one task, got %+v and %v", all, err)
+	}
+
+	return all[0].ID
+}
+
+func (l *leaderWithClone) expect(t *testing.T, id string, want task.State) {
+	t.Helper()
+	got, err := l.find(t.Context(), id)
+	if got.State != want || (want == "") != errors.Is(err, api.ErrNotFound) {
+		t.Errorf("expected %s to be %q, got %+v and %v", id, want, got, err)
+	}
+}
+
+func TestLaterSuccessDoesNotChangeAResult(t *testing.T) {
+	l := newLeaderWithClone(catalog.Version)
+	first := l.listedID(t)
+	l.expect(t, first, task.Waiting)
+
+	l.clone.Flatten = false
+	l.expect(t, first, api.TaskCancelled)
+
+	l.clone.Flatten = true
+	second := l.listedID(t)
+	l.clone.Flatten, l.clone.Source = false, nil
+	l.expect(t, second, api.TaskDone)
+	l.expect(t, first, api.TaskCancelled)
+
+	l.st.Tasks.Records = nil
+	l.expect(t, second, "")
+	l.expect(t, task.Key(api.TaskFlatten, l.clone.ID), "")
+}
+
+func TestEvidenceDecidesUntilTheUpgradeIsFinished(t *testing.T) {
+	l := newLeaderWithClone(catalog.TaskResultsSince - 1)
+	l.Propose = nil // Nothing may be stored.
+
+	id := l.listedID(t)
+	l.expect(t, id, task.Waiting)
+	l.clone.Flatten = false
+	l.expect(t, id, api.TaskCancelled)
+	l.clone.Source = nil
+	l.expect(t, id, api.TaskDone)
+	l.expect(t, "flatten-1", "")
+}
+
+func TestRollbackIsDoneOnlyAtItsOwnSnapshot(t *testing.T) {
+	l := newLeaderWithClone(catalog.Version)
+	monday, before := ids.New(), ids.New()
+	l.st.Snapshots = map[ids.Volume][]catalog.Snapshot{l.clone.ID: {{ID: monday, Name: "monday"}}}
+	id := task.Key(api.TaskRestore, l.clone.ID, monday)
+	isDone := func() bool { return volumeOutcome(l.State(), task.Ref{Key: id}).State == api.TaskDone }
+
+	l.clone.Rollback = &catalog.Rollback{To: monday, Before: before}
+	err := l.cancel(t.Context(), "key", id)
+	if err == nil || !strings.Contains(err.Error(), "cannot be cancelled: a part") {
+		t.Errorf("expected a refusal with its reason, got %v", err)
+	}
+
+	l.clone.Rollback = nil
+	for reached, want := range map[ids.ID]bool{monday: true, before: false, {}: false} {
+		l.clone.RolledBackTo = reached
+		if isDone() != want {
+			t.Errorf("expected done to be %t after a rollback to %v", want, reached)
+		}
+	}
+
+	l.st.Upgraded, l.clone.RolledBackTo = catalog.TaskResultsSince-1, ids.ID{}
+	for reached, want := range map[string]bool{"monday": true, "before-going-back": false} {
+		l.st.Events = []catalog.Event{catalog.EntryOf(event.Event{Kind: event.RollbackDone, Volume: l.clone.ID,
+			Args: event.Args{Snapshot: reached}})}
+		if isDone() != want {
+			t.Errorf("expected done to be %t after the event of a rollback to %s", want, reached)
+		}
+	}
+}
+
+func TestEarlierScrubIsNoEvidence(t *testing.T) {
+	began := time.Unix(1000, 5)
+
+	for want, report := range map[task.State]catalog.ScrubReport{
+		api.TaskCancelled: {Began: began.Add(-time.Hour)},
+		api.TaskDone:      {Began: began},
+		api.TaskFailed:    {Began: began, Unreadable: 4096},
+	} {
+		if got := scrubOutcome(catalog.Volume{Scrub: &report}, task.OfScrub(ids.Volume{1}, began)); got.State != want {
+			t.Errorf("expected %s after the report %+v, got %+v", want, report, got)
+		}
+	}
+}
+
+func TestPluginSeesOnlyTasksOfItsVolumes(t *testing.T) {
+	plugin := api.Caller{Role: "plugin", Prefix: "pve-"}
+
+	for shown, want := range map[[2]string]bool{
+		{api.TaskFlatten, "pve-web"}: true,
+		{api.TaskFlatten, "k8s-web"}: false,
+		{api.TaskResync, ""}:         false,
+		{api.TaskBackup, "pve-web"}:  false,
+	} {
+		if maySee(plugin, shown[0], shown[1]) != want || !maySee(api.Caller{Role: "read-only"}, shown[0], shown[1]) {
+			t.Errorf("expected %t for the plugin and true for a user, for %q", want, shown)
+		}
+	}
+}

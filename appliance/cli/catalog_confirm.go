@@ -1,6 +1,9 @@
 package cli
 
-import "github.com/pmsapp/pmsapp/appliance/api"
+import (
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
+)
 
 type catalogConfirmCmd struct {
 	Sheet string `help:"A file with the sheet; by default its key is asked for, or read from standard input." type:"existingfile" placeholder:"FILE"`
@@ -11,13 +14,18 @@ func (catalogConfirmCmd) examples() []example {
 }
 
 func (cmd catalogConfirmCmd) Run(e *env) error {
-	key, err := e.keyText(cmd.Sheet)
+	text, err := e.keyText(cmd.Sheet)
+	if err != nil {
+		return err
+	}
+
+	key, err := recoverykey.Parse(text)
 	if err != nil {
 		return err
 	}
 
 	return e.call(func(c *api.Client) error {
-		if err := c.ConfirmCatalogSheet(e.ctx, key); err != nil {
+		if err := c.ConfirmCatalogSheet(e.ctx, string(key)); err != nil {
 			return err
 		}
 

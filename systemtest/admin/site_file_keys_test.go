@@ -2,8 +2,6 @@ package admin
 
 import (
 	"encoding/json"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -79,12 +77,11 @@ schedule lock_days | schedule set nightly --lock-days 1
 schedule destinations | schedule set nightly --backup-to nas
 schedule freeze | schedule set nightly --freeze
 schedule paused | schedule pause nightly
-receiver form least weekly | notify add chat $URL --change --type json --min-severity critical --weekly
+receiver form least weekly | notify add chat $URL --change --type webhook --min-severity critical --weekly
 receiver url url_file | notify add chat $URL/secret --change --type slack
 receiver user secret_file | notify add chat $URL --change --type slack --user me --secret-file $DIR/other
 heartbeat url_file | heartbeat set $URL/second
 heartbeat entry | heartbeat remove
-catalog-copies directory | catalog copies set --directory $DIR/copies
 user role prefix | user set bob --role plugin --prefix bob-
 volume size | ! volume resize own 32M
 volume replicas | ! volume replica add own
@@ -103,7 +100,7 @@ var keysWithoutTrial = map[string]string{
 		repository secret_key_file, repository private_key_file, repository fingerprint, repository ca,
 		repository lock_days, receiver to, receiver from, receiver token_url, receiver client_id,
 		receiver refresh_token_file, receiver ca, heartbeat ca, catalog-copies url_file, catalog-copies ca`,
-	"it needs other disks":                "pool size, pool reserve, volume class, share class",
+	"it needs other disks":                "pool size, pool reserve, volume class, share class, catalog-copies directory",
 	"the leader serves all shares":        "share server",
 	"only the plugin for Proxmox sets it": "address-group initiator",
 }
@@ -112,7 +109,6 @@ func TestDiffReportsAChangeOfEachKeyAndApplyTakesItBack(t *testing.T) {
 	t.Parallel()
 
 	s := newWholeSite(t, 2)
-	s.Must(os.Mkdir(filepath.Join(s.folder, "copies"), 0o700))
 
 	untried := sitefile.Keys()
 	for _, keys := range keysWithoutTrial {

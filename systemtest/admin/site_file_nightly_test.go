@@ -172,11 +172,10 @@ func TestAnsibleAppliesTheManualsSiteWithAVault(t *testing.T) {
 		strings.ReplaceAll(block("- name:"), "/root/site", "$DIR/copy"))
 
 	ansible := func(program string, args ...string) string {
-		admin := s.Command(s.Ctx, "")
-
 		cmd := exec.CommandContext(s.Ctx, program, append(args, "--vault-password-file", "vault-password")...)
 		cmd.Dir = s.folder
-		cmd.Env = append(admin.Environ(), "PMSAPP_ACCEPT=", "LC_ALL=C.UTF-8", "ANSIBLE_HOME="+s.folder,
+		cmd.Env = append(os.Environ(), "PMSAPP_CONFIG="+s.Nodes[0].File, "PMSAPP_ACCEPT=",
+			"LC_ALL=C.UTF-8", "ANSIBLE_HOME="+s.folder,
 			"ANSIBLE_REMOTE_TMP="+s.folder, fmt.Sprint("PATH=", filepath.Dir(s.Binary), ":", os.Getenv("PATH")))
 
 		out, err := cmd.CombinedOutput()

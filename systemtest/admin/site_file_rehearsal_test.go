@@ -20,7 +20,7 @@ import (
 var editChoices = map[string][]string{
 	"settings": {"traffic_encryption: [[on|off]]", "lock_days: [[3|40|9999]]", "cluster_name: [[none|Office]]",
 		"over_subscription: [[none|3]]", "resync_limit: [[none|1M|200M]]", "second_factor: [[on|off]]"},
-	"timeouts":       {"hold_timeout: [[10s|100s|default]]", "hosts.noop_timeout: [[5s|30s|default]]"},
+	"timeouts":       {"hold_timeout: [[10s|100s|default]]", "hosts.noop_timeout: [[20s|30s|default]]"},
 	"nodes":          {"node[[1|2|9]]: {room: [[a|b|none|'no word']]}"},
 	"repositories":   {"nas: {limit: [[none|1M]], lock_days: [[0|0|5]]}"},
 	"address_groups": {"lab: {pc[[1|2|3]]: {addresses: [[192.0.2.7|192.0.2.8|0.0.0.0/0]]}}", "lab: none"},
@@ -68,7 +68,34 @@ func randomEdit(r *rand.Rand, number int) string {
 	return strings.ReplaceAll(text, "$N", fmt.Sprint(number))
 }
 
-// Each rehearsal must also leave the site and the session of its host as they are.
+func TestRehearsalEndsNoSession(t *testing.T) {
+	t.Parallel()
+
+	s := newFileSite(t, 1)
+	s.Run("volume create own --size 16M --replicas 1 --address 127.0.0.0/8 --initiator " + testsite.HostIQN)
+	s.Login("own", initiator.DiskConfig{})
+
+	sessions := func() (all []string) {
+		now, err := s.Client().Sessions(s.Ctx)
+		s.Must(err)
+
+		for _, session := range now.Sessions {
+			all = append(all, fmt.Sprint(session.Target, session.Since))
+		}
+		return all
+	}
+
+	before := sessions()
+	for _, export := range []string{"none", "{read_only: true}", "{addresses: 192.0.2.1}"} {
+		s.expect(3, "cuts-host", "diff", "format: 1\nvolumes: {own: {export: "+export+"}}", "--yes")
+	}
+
+	if after := sessions(); len(before) == 0 || !slices.Equal(before, after) {
+		t.Errorf("expected the sessions %q to last, got %q", before, after)
+	}
+}
+
+// Each rehearsal must also leave the site as it is.
 func TestDiffShowsEachRefusalOfAJudgedStep(t *testing.T) {
 	t.Parallel()
 
@@ -130,20 +157,13 @@ func refusedHarms(s sitefile.Step) []api.HarmKind {
 	return api.KindsOf(s.Error.Harms)
 }
 
-// footprint describes the configuration, and since when each session lasts.
+// footprint describes the configuration.
 func (s fileSite) footprint() string {
 	site, err := s.Client().Site(s.Ctx)
 	s.Must(err)
 
 	text, err := sitefile.Write(site)
 	s.Must(err)
-
-	now, err := s.Client().Sessions(s.Ctx)
-	s.Must(err)
-
-	for _, session := range now.Sessions {
-		text = fmt.Appendln(text, session.Target, session.Since)
-	}
 
 	return string(text)
 }

@@ -342,9 +342,15 @@ func (c *Cluster) Transfer(ctx context.Context, to ids.Node) error {
 	return fmt.Errorf("node %s does not vote: %w", to, ErrCall)
 }
 
-// RemoveNode removes a node from the catalog and from Raft's configuration.
-func (c *Cluster) RemoveNode(ctx context.Context, request string, n ids.Node) error {
-	if _, err := c.Propose(ctx, catalog.Command{Request: request, Body: catalog.RemoveNode{Node: n}}); err != nil {
+// RemoveNode removes a node from the catalog and from Raft's configuration. Further commands are committed in the same
+// entry of the log.
+func (c *Cluster) RemoveNode(ctx context.Context, request string, n ids.Node, with ...catalog.Body) error {
+	var body catalog.Body = catalog.RemoveNode{Node: n}
+	if len(with) > 0 {
+		body = append(catalog.Batch{body}, with...)
+	}
+
+	if _, err := c.Propose(ctx, catalog.Command{Request: request, Body: body}); err != nil {
 		return err
 	}
 	if err := c.awaitFuture(c.ctx, c.raft.RemoveServer(raft.ServerID(n.String()), 0, 10*time.Second)); err != nil {

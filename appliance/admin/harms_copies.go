@@ -129,8 +129,8 @@ func (b *Backend) harmsOfNodeRemoval(ctx context.Context, in api.Input[api.Remov
 	}
 
 	facts := b.Facts(ctx)
-	effect := facts.WithoutNode(n.ID)
-	isWeaker := len(effect.Deaths) > len(facts.WhatIfCluster().FailureImpacts())
+	effect, now := facts.WithoutNode(n.ID), facts.WhatIfCluster()
+	isWeaker := now.SurvivesMoreThan(now.AfterRemoval(n.Name))
 
 	return append(harmIf(isWeaker || effect.Locks != "", api.ReducesProtection, effect.Text),
 		requests.HarmsOf(b.protection(ctx).ReductionsWithout(n, catalog.Node{}))...)

@@ -10,10 +10,14 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/admin/luns"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests/harms"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/hosts/singlepath"
+	"github.com/pmsapp/pmsapp/appliance/hosts/singlepath/hostpaths"
+	"github.com/pmsapp/pmsapp/appliance/nodes"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
 // reconnectTime is how long hosts may take to come back after a failover. The former server's sessions are not known.
@@ -30,7 +34,22 @@ func (b *Backend) HarmsOf(ctx context.Context, before, after *catalog.State) []a
 		return b.usage(ctx, before)
 	})
 
+	if !api.Accepts(ctx, api.CutsHost) && hostpaths.EndsRedirects(before, after) {
+		all = append(all, b.harmsOfEndedRedirects(ctx, after)...)
+	}
+
 	return b.LUNs.WithProposals(ctx, all)
+}
+
+func (b *Backend) harmsOfEndedRedirects(ctx context.Context, after *catalog.State) []api.Harm {
+	f := b.Facts(ctx)
+	losses := f.WhatIfCluster().LossesWithoutRedirects(func(p whatif.Path) bool {
+		v, _ := after.VolumeNamed(p.Volume)
+
+		return !hostpaths.IsRedirected(after, v.ID, p.Host)
+	})
+
+	return nodes.HarmsOf(f.LossObstacles(health.PathLost, losses))
 }
 
 // usage finds out which hosts use which volumes, or have done so until a moment ago.

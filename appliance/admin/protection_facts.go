@@ -68,7 +68,7 @@ func poolsInMemory(reported map[ids.Node][]api.Pool) map[string]bool {
 	return inMemory
 }
 
-// faultsOf returns the warnings that advise another address, login or certificate for a destination.
+// faultsOf returns the warnings that advise another address, login or certificate, or fewer snapshots.
 func faultsOf(warnings []warning.Warning) (all []whatif.Fault) {
 	trusted := map[warning.CredentialKind]whatif.Destination{warning.RepositoryCA: whatif.Repository,
 		warning.ReceiverCA: whatif.Receiver, warning.HeartbeatCA: whatif.Heartbeat}
@@ -81,6 +81,11 @@ func faultsOf(warnings []warning.Warning) (all []whatif.Fault) {
 			all = append(all, whatif.Fault{Of: whatif.Heartbeat})
 		case warning.CatalogBackup.Kind:
 			all = append(all, whatif.Fault{Of: whatif.CatalogCopies})
+		case warning.ScheduleLimit.Kind:
+			excess, _ := w.Args.(warning.TooManySnapshots)
+			for _, name := range excess.Schedules {
+				all = append(all, whatif.Fault{Of: whatif.Snapshots, Name: name})
+			}
 		case warning.CredentialExpiring.Kind:
 			expiry, _ := w.Args.(warning.Expiry)
 			all = append(all, whatif.Fault{Of: trusted[expiry.Kind], Name: expiry.Name, IsTrustOnly: true})

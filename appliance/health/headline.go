@@ -52,6 +52,15 @@ func (f Facts) Judge(all []warning.Warning) Headline {
 		h.Problems = slices.Insert(h.Problems, 0, unknown)
 	}
 	first, impact := h.Problems[0], h.Text
+
+	stopsIO := func(w warning.Warning) bool { return w.Problem != first && f.urgencyOf(w) == urgencyStopped }
+	isStoppedByOther := h.Safety == Stopped && first.Cause.Kind == warning.UnusualRewrite.Kind &&
+		slices.ContainsFunc(all, stopsIO)
+
+	if isStoppedByOther { // The suspected attack comes first, although it stops nothing.
+		impact = firstFitting("Another problem: "+impact, impact)
+	}
+
 	switch calm := f.reassurance(h.Safety, first); {
 	case h.Safety == Stopped:
 		h.Effect = fitSentences(impact, calm)
@@ -60,7 +69,13 @@ func (f Facts) Judge(all []warning.Warning) Headline {
 	default:
 		h.Effect = firstFitting(strings.TrimSpace(calm+" "+impact), impact)
 	}
-	if first.Effect = h.Effect; h.Safety != Safe {
+
+	first.Effect = h.Effect
+	if isStoppedByOther {
+		first.Effect = fitSentences(first.Cause.Kind.Effect(), impact)
+	}
+
+	if h.Safety != Safe {
 		h.Text, h.Todo = firstFitting(first.Text+" "+h.Effect, fitSentences(first.Text, impact)), first.Todo()
 	}
 	return h
@@ -149,6 +164,9 @@ func (f Facts) whatMayStop(now whatif.Outcome, deaths []whatif.FailureImpact) He
 	case len(f.volumesLackingSnapshots()) > 0:
 		h.Text = "If any one node dies now, nothing stops. But some snapshots have fewer copies than they should."
 		h.reassures = true
+	case f.protection().ReliesOnMemory():
+		h.Text = "If any one node dies now, nothing stops. But a restart loses the copies that are in memory."
+		h.Todo, h.reassures = "Move the pools that are in memory to disks.", true
 	default:
 		fewest := len(f.Nodes)
 		for _, n := range now.Copies {

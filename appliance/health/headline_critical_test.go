@@ -124,6 +124,14 @@ func TestFullPoolOfAnAttackedVolumeKeepsItsSnapshots(t *testing.T) {
 	}
 }
 
+func TestAttackIsNotBlamedForWhatAFullPoolStops(t *testing.T) {
+	h := attackedSite("full snapshot").judged(t, "a full pool")
+
+	if !strings.HasPrefix(h.Effect, "Another problem: ") || !strings.HasPrefix(h.Problems[0].Effect, "Ransomware") {
+		t.Errorf("expected each effect with its own cause, got %q and %q", h.Effect, h.Problems[0].Effect)
+	}
+}
+
 func TestAttackWarningNamesTheRollbackThatFits(t *testing.T) {
 	for names, want := range map[string]string{
 		"":     "pmsapp snapshot rollback vm1 monday;",

@@ -106,6 +106,17 @@ func (f Facts) isMovingToOtherNode(p Pool) bool {
 	})
 }
 
+// DescribeOtherFiles says how much of a pool's disk is taken by files that are not pmsApp's. It returns "" unless they
+// fill most of it.
+func (f Facts) DescribeOtherFiles(p Pool) string {
+	others := f.Space().OtherFiles(p.space())
+	if others == 0 {
+		return ""
+	}
+
+	return "Other files on that disk take " + humanize.Bytes(others) + "."
+}
+
 // describeFiller says what has filled a pool. It names a guest only if the guest uses at least as much space as the
 // pool reserves for the writes of hosts (HostReserve).
 func (f Facts) describeFiller(p Pool) string {
@@ -130,10 +141,10 @@ func (f Facts) describeFiller(p Pool) string {
 		}
 	}
 	reserve := p.space().HostReserve()
-	others, trash := f.Space().OtherFiles(p.space()), f.Space().FreedByPurge(p.space())
+	others, trash := f.DescribeOtherFiles(p), f.Space().FreedByPurge(p.space())
 	switch g := fastest.grown; {
-	case others > 0:
-		return "Other files on that disk take " + humanize.Bytes(others) + "."
+	case others != "":
+		return others
 	case trash >= max(reserve, g.Sum()):
 		return "Deleted volumes take " + humanize.Bytes(trash) + "."
 	case g.Sum() >= reserve && g.Kept > g.Data:

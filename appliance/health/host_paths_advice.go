@@ -158,7 +158,7 @@ func (f Facts) PathObstacles(steps ...whatif.Step) []Obstacle {
 		losses = append(losses, c.Losses(s)...)
 	}
 
-	return f.lossObstacles(PathLost, losses)
+	return f.LossObstacles(PathLost, losses)
 }
 
 // MissingKeys returns an obstacle if a host would lose a volume without the node n, because a path lacks its
@@ -167,13 +167,13 @@ func (f Facts) PathObstacles(steps ...whatif.Step) []Obstacle {
 func (f Facts) MissingKeys(n Node) []Obstacle {
 	losses := f.WhatIfCluster().Losses(whatif.Stop(n.Name))
 
-	return f.lossObstacles(KeyMissing, slices.DeleteFunc(losses, func(l whatif.PathLoss) bool {
+	return f.LossObstacles(KeyMissing, slices.DeleteFunc(losses, func(l whatif.PathLoss) bool {
 		return !lacksKey(l) && !l.LacksSecret
 	}))
 }
 
-// lossObstacles returns an obstacle for each node on which some of the losses depend.
-func (f Facts) lossObstacles(kind ObstacleKind, losses []whatif.PathLoss) (all []Obstacle) {
+// LossObstacles returns an obstacle for each node on which some of the losses depend.
+func (f Facts) LossObstacles(kind ObstacleKind, losses []whatif.PathLoss) (all []Obstacle) {
 	byNode := map[string][]whatif.PathLoss{}
 	for _, l := range exceptFaultsOfNodes(losses) {
 		byNode[l.Node] = append(byNode[l.Node], l)
@@ -190,23 +190,6 @@ func (f Facts) lossObstacles(kind ObstacleKind, losses []whatif.PathLoss) (all [
 	}
 
 	return all
-}
-
-// outdatedSecrets finds the hosts that are logged in with a CHAP secret that has changed since.
-func outdatedSecrets(f Facts) []warning.Warning {
-	var hosts []string
-
-	for _, p := range f.HostPaths {
-		if len(p.Outdated) > 0 {
-			hosts = append(hosts, p.Host)
-		}
-	}
-
-	if len(hosts) == 0 {
-		return nil
-	}
-
-	return singleWarning(warning.HostSecret.About(warning.Cluster(), warning.OutdatedHosts{Hosts: slices.Compact(hosts)}))
 }
 
 // PathGap says, for the checklist, who could not follow a failover and what helps. It returns "" if all hosts could.

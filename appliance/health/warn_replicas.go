@@ -83,6 +83,11 @@ func resyncsStuck(f Facts) (out []warning.Warning) {
 				stuck = warning.StuckResync{Cause: warning.StuckOnLayer}
 			}
 
+			replacesDisk := func(r catalog.Removal) bool { return r.Node == t.Node && !r.Pool.IsZero() }
+			if t.Cause == controller.CauseDisk && slices.ContainsFunc(f.State.Removals, replacesDisk) {
+				stuck.Cause = warning.StuckOnReplacedDisk
+			}
+
 			out = append(out, warning.ResyncStuck.About(warning.Replica(volume.Name, f.NodeName(t.Node)), stuck))
 		}
 	}

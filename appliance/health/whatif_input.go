@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
@@ -21,6 +22,24 @@ func (f Facts) WhatIfCluster() whatif.Cluster {
 	}
 
 	return c
+}
+
+// poolFacts tells package whatif which pools are in memory.
+type poolFacts struct {
+	whatif.NoFacts
+	inMemory map[ids.Pool]bool
+}
+
+func (p poolFacts) IsInMemory(pool ids.Pool) bool { return p.inMemory[pool] }
+
+// protection returns the model that counts durable copies.
+func (f Facts) protection() whatif.Protection {
+	facts := poolFacts{inMemory: map[ids.Pool]bool{}}
+	for _, p := range f.Pools() {
+		facts.inMemory[p.ID] = p.IsInMemory
+	}
+
+	return whatif.Protection{State: f.State, Facts: facts}
 }
 
 // currentWhatIfCluster converts the nodes and volumes for package whatif, to evaluate what works under the current

@@ -57,7 +57,7 @@ func guard[Q, B any](m *Manager, describe func(api.Input[Q, B]) plan) func(conte
 }
 
 // harms returns the hosts that could not follow their volumes.
-func (p plan) harms(f health.Facts) (all []api.Harm) {
+func (p plan) harms(f health.Facts) []api.Harm {
 	f.HostPaths = withoutCanaries(f.HostPaths)
 
 	obstacles := f.PathObstacles(p.steps...)
@@ -65,6 +65,11 @@ func (p plan) harms(f health.Facts) (all []api.Harm) {
 		obstacles = append(obstacles, f.AddressObstacles(p.steps...)...)
 	}
 
+	return HarmsOf(obstacles)
+}
+
+// HarmsOf returns the harm cuts-host for each obstacle.
+func HarmsOf(obstacles []health.Obstacle) (all []api.Harm) {
 	for _, o := range obstacles {
 		all = append(all, api.Harm{Kind: api.CutsHost, Hosts: o.Hosts, Volumes: o.Volumes,
 			Text: o.Text + ". " + strings.TrimSuffix(humanize.Capital(o.Todo), ".")})
@@ -142,7 +147,7 @@ func (m *Manager) planOfDrain(in api.Input[api.None, api.Drain]) plan {
 	case in.Body.Cancel:
 		return plan{}
 	case in.Body.Pool != "":
-		return m.withNode(in.Name, planWithoutPool)
+		return m.planWithoutPool(in.Name, in.Body.Pool)
 	}
 
 	return m.withNode(in.Name, func(n catalog.Node) plan { return planOf(whatif.HandOver(n.Name, "")) })
@@ -169,16 +174,28 @@ func (m *Manager) planOfRemoval(in api.Input[api.RemoveNodeQuery, api.None]) pla
 }
 
 func (m *Manager) planOfPoolRemoval(in api.Input[api.None, api.RemovePool]) plan {
-	return m.withNode(in.Name, planWithoutPool)
+	return m.planWithoutPool(in.Name, in.Body.Pool)
 }
 
-// planWithoutPool is the plan for emptying one pool. The replicas leave the node if it has no other.
-func planWithoutPool(n catalog.Node) plan {
-	if len(n.Pools) > 1 {
-		return plan{}
-	}
+// planWithoutPool is the plan for emptying one pool. Its replicas go to other nodes if they can, even if its own node
+// has further pools.
+func (m *Manager) planWithoutPool(node, pool string) plan {
+	return m.withNode(node, func(n catalog.Node) plan {
+		var volumes []string
 
-	return planOf(whatif.Recall(n.Name))
+		for _, v := range m.cfg.Cluster.State().Volumes {
+			p, hasReplica := n.PoolWithID(catalog.PlaceOn(v.Replicas, n.ID).Pool)
+			if hasReplica && v.ServedBy == n.ID && (p.Path == pool || p.ID.String() == pool) {
+				volumes = append(volumes, v.Name)
+			}
+		}
+
+		if len(volumes) == 0 {
+			return plan{}
+		}
+
+		return planOf(whatif.Recall(n.Name, volumes...))
+	})
 }
 
 func (m *Manager) planOfReplicaMove(in api.Input[api.None, api.NewReplica]) plan {

@@ -28,7 +28,7 @@ type Cluster interface {
 	Voters() map[ids.Node]bool
 	Witness() bool
 
-	RemoveNode(ctx context.Context, request string, n ids.Node) error
+	RemoveNode(ctx context.Context, request string, n ids.Node, with ...catalog.Body) error
 	ForceQuorum(context.Context, cluster.ForceQuorumRequest) (twonodes.Plan, error)
 	PlanNewCluster(context.Context, cluster.ForceQuorumRequest) (twonodes.NewClusterPlan, *catalog.State, error)
 	Superseded() (cluster.Supersession, bool)

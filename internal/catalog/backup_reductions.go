@@ -10,9 +10,9 @@ import (
 	"github.com/pmsapp/pmsapp/internal/schedule"
 )
 
-// This file recognizes the commands that lead to fewer backups (invariant 35). The leader uses it to decide whether a
-// caller needs the right to purge, and Apply uses it to decide whether to warn the receivers. Changes of a repository's
-// settings are not covered here: only admins can make them, and they have their own event.
+// This file recognizes the commands that can lead to fewer backups, and so need the right to purge (invariant 35).
+// Whether a change of a setting really does is for package whatif to say. Changes of a repository's settings are not
+// covered here: only admins can make them, and they have their own event.
 
 // BackupReduction says in which way a command leads to fewer backups in a repository.
 type BackupReduction struct {
@@ -24,6 +24,11 @@ type BackupReduction struct {
 	// Incidental says that the reduction is a side effect of renaming a volume or deleting a snapshot, which plugins
 	// and operators do for other purposes. Such a command deletes no backup, and needs no additional right.
 	Incidental bool
+}
+
+// IsDeletion tells whether backups that exist or are pending are lost, and not only a setting is changed.
+func (l BackupReduction) IsDeletion() bool {
+	return slices.Contains([]event.Case{event.Deleted, event.GivenUp, event.Displaced, event.Attached}, l.Case)
 }
 
 // NeedsNoBackup tells whether a volume is a scratch volume, or has the label backup=none.
@@ -160,12 +165,19 @@ func (s *State) reductionsByCancellation(isCancelled func(WantedBackup) bool, in
 }
 
 // emitBackupReductions adds a warning event for each reduction that the command b has caused. before is the state
-// before the command.
+// before the command. Since ReductionsSince, a changed setting counts only if the command records a reduction.
 func (s *State) emitBackupReductions(before *State, b Body, now time.Time) {
 	if before.Upgraded < CorruptMarksSince {
 		return
 	}
+
+	hasEffect := before.Upgraded < ReductionsSince || s.Reductions.Count > before.Reductions.Count
+
 	for _, l := range before.BackupReductions(b) {
+		if !hasEffect && !l.IsDeletion() {
+			continue
+		}
+
 		args := map[string]any{"case": l.Case, "from": l.Schedule, "count": l.Count}
 		s.emitRepositoryEvent(event.BackupsReduced, new(before.Repositories[l.Repository]), l.Volume, now, args)
 	}

@@ -123,6 +123,24 @@ func TestWeakerSchedules(t *testing.T) {
 	}
 }
 
+func TestChangedScheduleWarnsOnlyWithARecordedReduction(t *testing.T) {
+	m, _, x := withNightly(t)
+	m.do(FinishUpgrade{To: ReductionsSince})
+	before := m.s
+
+	x.Times.Every /= 2
+	put := PutSchedule{Schedule: x, Seen: x.Changed}
+
+	if got := m.warned(put); len(got) > 0 {
+		t.Errorf("expected no warning about a change without effect, got %v", got)
+	}
+
+	m.s = before
+	if got := m.warned(Batch{put, RecordReduction{Text: "less"}}); !slices.Equal(got, []event.Case{event.OtherTimes}) {
+		t.Errorf("expected a warning about other times, got %v", got)
+	}
+}
+
 // TestAttachedAgain: the rules of a schedule can be lowered while it has no repository. So it is a reduction when it
 // gets one again, but not when it gets its first one.
 func TestAttachedAgain(t *testing.T) {

@@ -41,6 +41,7 @@ const (
 	AllClients       Case = "all-clients"    // the NFS connection limit of all known clients together
 	Strangers        Case = "strangers"      // the NFS connection limit of clients without an export
 	LetIn            Case = "let-in"         // the console has made somebody an admin
+	WrongSecret      Case = "wrong-secret"   // an iSCSI initiator has failed to authenticate
 	WrongCodes       Case = "wrong-codes"    // the password was right, and the second factor was not
 	Login            Case = "login"          // about the node's login at the NUT server of the UPS
 	Silent           Case = "silent"         // a node does not answer

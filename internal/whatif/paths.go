@@ -110,6 +110,23 @@ func (c Cluster) PathLosses() (all []PathLoss) {
 	return all
 }
 
+// LossesWithoutRedirects is PathLosses for the hosts that the nodes are to stop redirecting. All that is left of such
+// a path is its session with the present server.
+func (c Cluster) LossesWithoutRedirects(ends func(Path) bool) []PathLoss {
+	var left []Path
+
+	for _, p := range c.Paths {
+		if p.Kind == PathRedirect && ends(p) {
+			p.Kind, p.Nodes = PathSessions, []string{p.Server}
+			left = append(left, p)
+		}
+	}
+
+	c.Paths = left
+
+	return c.PathLosses()
+}
+
 // neededBy returns the nodes whose end makes a host look for another node, or log in with an outdated secret.
 func (c *Cluster) neededBy(p *Path) (nodes [3]string) {
 	nodes[0] = p.Server

@@ -96,6 +96,38 @@ func TestRemovalLosesHostsThatWouldSurviveFewerFailures(t *testing.T) {
 	}
 }
 
+func TestHostThatIsNoLongerRedirectedCannotFollow(t *testing.T) {
+	for name, c := range map[string]struct {
+		nodes string
+		path  Path
+		ends  bool
+		want  string
+	}{
+		"redirected by another node": {"a b w", pathOf(PathRedirect, "b", "a", ""), true, "x"},
+		"it is still redirected":     {"a b w", pathOf(PathRedirect, "b", "a", ""), false, "-"},
+		"at the virtual address":     {"a b w", pathOf(PathFloating, "a", "a", ""), true, "-"},
+		"no other storage node":      {"a w", pathOf(PathRedirect, "a", "a", ""), true, "-"},
+	} {
+		got := mark(siteOf(c.nodes, c.path).LossesWithoutRedirects(func(Path) bool { return c.ends }))
+		if got != c.want {
+			t.Errorf("%s: expected %s, got %s", name, c.want, got)
+		}
+	}
+}
+
+func TestRemovalOfTheSpareVoteCountsBesideSingleReplicas(t *testing.T) {
+	c := siteOf("a b w", Path{})
+	c.Volumes = []Volume{{"onA", []Replica{{Node: "a", Good: true}}}, {"onB", []Replica{{Node: "b", Good: true}}}}
+
+	if !c.SurvivesMoreThan(c.AfterRemoval("w")) {
+		t.Error("expected that each failure stops more without the witness")
+	}
+
+	if dead := c.AfterFailure("w"); dead.SurvivesMoreThan(dead.AfterRemoval("w")) {
+		t.Error("expected that the removal of a dead witness changes nothing")
+	}
+}
+
 func TestFaultyNodeKeepsItsReplicasAndIsNoVote(t *testing.T) {
 	c := siteOf("a b w", Path{})
 	c.Nodes[1].Faulty = true

@@ -9,7 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/schedule"
 )
 
-// Protection has everything that decides how well the data is protected against a loss (PROTECTION.md).
+// Protection has everything that decides how well the data is protected against a loss.
 type Protection struct {
 	State *catalog.State
 	Facts Facts

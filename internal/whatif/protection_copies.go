@@ -18,6 +18,19 @@ func (p Protection) DurableCopies(v catalog.Volume) (n int) {
 	return n
 }
 
+// ReliesOnMemory tells whether a volume has fewer than two durable copies because of a pool in memory.
+func (p Protection) ReliesOnMemory() bool {
+	isInMemory := func(at catalog.Place) bool { return p.Facts.IsInMemory(at.Pool) }
+
+	for _, v := range p.State.Volumes {
+		if v.Hidden == nil && slices.ContainsFunc(v.InSync, isInMemory) && p.DurableCopies(v) < 2 {
+			return true
+		}
+	}
+
+	return false
+}
+
 // Move takes replicas away from a node or a pool. A field that is zero stands for any volume, node or pool.
 type Move struct {
 	Volume   ids.Volume

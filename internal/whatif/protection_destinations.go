@@ -18,11 +18,11 @@ import (
 // Fault is a warning of the status that a change of a destination repairs.
 type Fault struct {
 	Of          Destination
-	Name        string // of a repository or a receiver
+	Name        string // of a repository, a receiver or a schedule
 	IsTrustOnly bool   // the destination works, but the certificate by which it is trusted expires
 }
 
-// Destination is a kind of place outside the cluster.
+// Destination is a kind of place to which copies or messages go.
 type Destination int
 
 // These are all kinds of Destination.
@@ -31,6 +31,7 @@ const (
 	Receiver
 	Heartbeat
 	CatalogCopies
+	Snapshots // of a schedule; their fault is that they will exceed the limit
 )
 
 // hasOtherTrust tells whether a trusted certificate was replaced, although no warning has asked for that.

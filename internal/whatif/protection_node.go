@@ -117,20 +117,3 @@ func (p Protection) ReductionsWithout(n, successor catalog.Node) []Reduction {
 
 	return c.found
 }
-
-// LosesSpareVote tells whether the failure of one node would stop everything after a replacement, and does not now.
-// That happens if the successor is no new node. One that has just joined counts with the vote that it is going to get.
-func (c Cluster) LosesSpareVote(node, successor string) bool {
-	stopsAll := func(c Cluster) bool {
-		return slices.ContainsFunc(c.FailureImpacts(), func(d FailureImpact) bool { return d.Everything })
-	}
-
-	after := c.AfterRemoval(node)
-	for i, n := range after.Nodes {
-		if n.Name == successor {
-			after.Nodes[i].Alive, after.Nodes[i].Votes = true, true
-		}
-	}
-
-	return stopsAll(after) && !stopsAll(c)
-}

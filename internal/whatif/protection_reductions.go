@@ -196,7 +196,13 @@ func (c *comparison) compareHistories(was, is Histories) (all []loss) {
 	}
 
 	compare(event.OfLocks, "locks", "snapshots", "", was.Locked, is.Locked)
-	compare("", "makes", "snapshots", "", was.Points, is.Points)
+
+	// A schedule that would exceed the limit of snapshots never reaches back as far as its rules say.
+	if _, isMissing := is.Points.firstMissing(was.Points); isMissing {
+		compare("", "makes", "snapshots", "", slices.DeleteFunc(was.Points, func(s Series) bool {
+			return s.Reach > 0 && c.before.Facts.Warns(Fault{Of: Snapshots, Name: s.Schedule})
+		}), is.Points)
+	}
 
 	return all
 }
@@ -234,7 +240,7 @@ func span(d time.Duration) string {
 // are changes of schedules, which Reductions judges by their effect.
 func Deletions(st *catalog.State, losses []catalog.BackupReduction) (all []Reduction) {
 	for _, l := range losses {
-		if !slices.Contains([]event.Case{event.Deleted, event.GivenUp, event.Displaced, event.Attached}, l.Case) {
+		if !l.IsDeletion() {
 			continue
 		}
 

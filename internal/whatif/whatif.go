@@ -175,6 +175,30 @@ func (c Cluster) FailureImpacts() (all []FailureImpact) {
 	return all
 }
 
+// SurvivesMoreThan tells whether the failure of some node would stop something in another cluster, but not in c.
+func (c Cluster) SurvivesMoreThan(other Cluster) bool {
+	return slices.ContainsFunc(other.FailureImpacts(), func(d FailureImpact) bool {
+		now := c.AfterFailure(d.Node).Evaluate()
+
+		return !now.Leaderless && (d.Everything || len(added(d.Volumes, now.Stopped)) > 0)
+	})
+}
+
+// LosesSpareVote tells whether the cluster survives fewer failures with the votes that a replacement leaves. That
+// happens if the successor is no new node. One that has just joined counts with the vote that it is going to get.
+func (c Cluster) LosesSpareVote(node, successor string) bool {
+	c.Volumes = nil // The successor gets the replicas.
+
+	after := c.AfterRemoval(node)
+	for i, n := range after.Nodes {
+		if n.Name == successor {
+			after.Nodes[i].Alive, after.Nodes[i].Votes = true, true
+		}
+	}
+
+	return len(c.FailureImpacts()) == 0 && len(after.FailureImpacts()) > 0
+}
+
 // Stops returns the volumes that are served in c, but would not be served in the changed cluster that is passed as the
 // parameter.
 func (c Cluster) Stops(after Cluster) []string {

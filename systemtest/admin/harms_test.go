@@ -24,6 +24,7 @@ import (
 // triedElsewhere has the harms of calls that need more than this test's site, and says what covers them.
 var triedElsewhere = map[string]string{
 	"POST /v1/backups/{volume}/{backup}/restore-files cuts-host": "it plans like a restore from a snapshot",
+	"POST /v1/hosts/{name}/paths cuts-host":                      "TestEndOfRedirectionCutsAConnectedHost",
 	"POST /v1/clones cuts-host":                                  "TestEachCallHappensOnce",
 	"POST /v1/cluster/upgrade/apply cuts-host":                   "it is judged like a hand-over",
 	"POST /v1/virtual-address/cancel cuts-host":                  "it is judged like finish",

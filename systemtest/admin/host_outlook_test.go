@@ -156,3 +156,21 @@ func TestForecastKnowsTheHostsAndTheDeadNodes(t *testing.T) {
 	x.awaitClaim(api.ClaimSomethingStops)
 	expect("tune forecast", "until it is back")
 }
+
+func TestEndOfRedirectionCutsAConnectedHost(t *testing.T) {
+	t.Parallel()
+
+	x, leader := newTrials(t)
+	secret := iscsi.Credentials{Name: "h", Secret: []byte("first-secret")}
+
+	_, err := x.Client().AddHost(x.Ctx, api.NewHost{Name: "h", IQNs: []string{testsite.HostIQN}, Paths: "redirect",
+		CHAPUser: "h", CHAPSecret: "first-secret"})
+	x.Must(err)
+
+	m := x.mapToHost("vm", "h")
+	x.allows(http.MethodPost, "/v1/hosts/h/paths", `{"paths":"nodes"}`)
+	x.allows(http.MethodPost, "/v1/hosts/h/paths", `{"paths":"redirect"}`)
+
+	x.logInAt(leader, m, secret, iscsi.Credentials{})
+	x.refuses(api.CutsHost, "POST /v1/hosts/{name}/paths h", `{"paths":"virtual"}`, "h loses vm")
+}

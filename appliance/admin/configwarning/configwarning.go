@@ -65,9 +65,15 @@ func scheduleWarnings(st *catalog.State) (out []api.ConfigWarning) {
 	return out
 }
 
+// matchesAny counts a standby volume with the name that it gets when this site takes over.
 func matchesAny(st *catalog.State, patterns []string) bool {
 	for _, v := range st.Volumes {
-		if v.Hidden == nil && schedule.Matches(patterns, v.Name) {
+		name := v.Name
+		if v.Standby != nil {
+			name = v.Standby.Name
+		}
+
+		if v.Hidden == nil && schedule.Matches(patterns, name) {
 			return true
 		}
 	}

@@ -182,3 +182,13 @@ func TestNobodyWrites(t *testing.T) {
 		}
 	}
 }
+
+func TestScheduleForTheVolumesOfAFormerPrimaryHasNoWarning(t *testing.T) {
+	st := catalog.Empty()
+	st.Volumes[vm] = catalog.Volume{Name: "standby-vm1", Standby: &catalog.StandbyVolume{Name: "vm1"}}
+	st.Schedules = map[ids.ID]catalog.Schedule{{1}: {Volumes: []string{"vm*"}}}
+
+	if got := scheduleWarnings(st); len(got) > 0 {
+		t.Errorf("expected no warning, because the pattern matches after the move back, got %v", got)
+	}
+}

@@ -17,7 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
-// This file records who has reduced backups, locking or notifications (internal/whatif/PROTECTION.md).
+// This file records who has reduced backups, locking or notifications (internal/whatif/DESIGN.md).
 
 const (
 	announceTimeout = 10 * time.Second // bounds the commit of an announcement that follows its change

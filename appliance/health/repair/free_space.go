@@ -24,6 +24,10 @@ func (p *plan) freeSpace() {
 		"When a pool is full, hosts cannot write to new blocks. They can still read, and overwrite blocks that no "+
 			"snapshot or clone shares.")
 
+	if others := p.DescribeOtherFiles(pool); others != "" {
+		s.Text = append(s.Text, others+" Delete them, or move them away.")
+	}
+
 	kinds := []warning.Kind{warning.PoolFull.Kind, warning.PoolFills.Kind, warning.PoolLow.Kind}
 	for _, w := range p.Warnings {
 		if slices.Contains(kinds, w.Kind) && w.Subject == warning.Pool(q.Pool, q.Node) {

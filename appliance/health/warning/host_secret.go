@@ -19,16 +19,16 @@ func RenewLogin(hosts string) string {
 // HostSecret warns that hosts could not log in again. Its subject is the cluster.
 var HostSecret = declare(declaration[OutdatedHosts]{
 	Kind: "host-secret", Level: Warn, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
-		{"A host is logged in with a former CHAP secret.", "Let it log in with the new one."}},
+		{"A host uses a former or wrong CHAP secret.", "Let it log in with the new one."}},
 	Worse:    "Another host has a former secret.",
 	severity: func(a OutdatedHosts) int { return len(a.Hosts) },
 	brief: func(_ Subject, a OutdatedHosts) Brief {
-		return NewBrief("uses a former CHAP secret", RenewLogin(humanize.Names(a.Hosts))).WithSubject("a host")
+		return NewBrief("uses a former or wrong CHAP secret", RenewLogin(humanize.Names(a.Hosts))).WithSubject("a host")
 	},
 	text: func(_ Subject, a OutdatedHosts) string {
-		return fmt.Sprintf("%s %s logged in with a former CHAP secret, and could not follow a failover: log in again "+
-			"with the new secret", humanize.Names(a.Hosts), humanize.Plural(a.Hosts, "is", "are"))
+		return fmt.Sprintf("%s %s a former or wrong CHAP secret, which is refused at each login, also after a "+
+			"failover: log in with the new secret", humanize.Names(a.Hosts), humanize.Plural(a.Hosts, "uses", "use"))
 	},
-	effect:   "Guests on that host lose their disks at the next failover.",
-	resolved: "no host is logged in with a former CHAP secret",
+	effect:   "Guests on that host have lost their disks, or lose them at the next failover.",
+	resolved: "no host uses a former or wrong CHAP secret",
 })

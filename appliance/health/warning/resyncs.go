@@ -4,12 +4,15 @@ import "github.com/pmsapp/pmsapp/internal/humanize"
 
 // StuckResync has the arguments of the warning ResyncStuck.
 type StuckResync struct {
-	Cause string `json:"cause"`           // a controller.Cause, or StuckOnLayer
+	Cause string `json:"cause"`           // a controller.Cause, or a constant below
 	Error string `json:"error,omitempty"` // the details
 }
 
 // StuckOnLayer is the cause of a resync for which the thin pool or zpool below the pool has no space.
 const StuckOnLayer = "layer-full"
+
+// StuckOnReplacedDisk is the cause of a resync that a disk has failed, on a node where a disk is being replaced.
+const StuckOnReplacedDisk = "disk-replaced"
 
 // stuckAdvice says what is wrong, and what to do about it.
 type stuckAdvice struct{ reason, todo, command string }
@@ -30,6 +33,10 @@ func (a StuckResync) advice(s Subject) stuckAdvice {
 			"Add a pool on a whole disk or on XFS, and move the replica there.", "pmsapp pool add PATH --node " + node}
 	case "disk":
 		return stuckAdvice{"a disk fails", "Find out which disk it is, and replace it.", "pmsapp pool list"}
+	case StuckOnReplacedDisk:
+		return stuckAdvice{"a disk has failed",
+			"Wait for the replacement that has begun. If it makes no progress, check the other disks.",
+			"pmsapp task list"}
 	case "unreadable":
 		return stuckAdvice{"no replica can read some blocks",
 			"Save what the stale replica may still have there. Then overwrite these blocks, or restore the volume.",
@@ -79,7 +86,13 @@ var ResyncStuck = declare(declaration[StuckResync]{
 	},
 	effect:   stopsNone + "Their data has too few replicas until the resync succeeds.",
 	resolved: "the resync of %s is no longer stuck",
-	causes:   func(s Subject, _ StuckResync, d Dependencies) []ID { return d.FaultsOfReplica(s.Name, s.Node) },
+	causes: func(s Subject, a StuckResync, d Dependencies) []ID {
+		if a.Cause == StuckOnReplacedDisk {
+			return append(d.FaultsOfReplica(s.Name, s.Node), d.ReplacementsOn(s.Node)...)
+		}
+
+		return d.FaultsOfReplica(s.Name, s.Node)
+	},
 	steps: func(s Subject, _ StuckResync) []Step {
 		return []Step{
 			step("Do what the warning says. The resync is then repeated."),

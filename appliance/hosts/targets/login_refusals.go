@@ -151,10 +151,17 @@ func (r *Registry) Refused(l target.Login, err error) bool {
 func RefusalArgs(l target.Login, err error) event.Args {
 	a := event.Args{Name: fmt.Sprintf("%.223s", l.Initiator), Address: l.Remote.Addr().String(),
 		Target: fmt.Sprintf("%.223s", l.Target)}
-	if r, ok := errors.AsType[*target.Refusal](err); ok && r.Status == iscsi.LoginOutOfResources {
+
+	r, isRefusal := errors.AsType[*target.Refusal](err)
+
+	switch {
+	case isRefusal && r.Status == iscsi.LoginOutOfResources:
 		a.Case, a.Why = event.AtLimit, r.Why
 		return a
+	case isRefusal && r.Status == iscsi.LoginAuthFailed:
+		a.Case = event.WrongSecret
 	}
+
 	return a.With(err)
 }
 

@@ -35,7 +35,7 @@ type (
 func (c removalCluster) Self() ids.Node        { return c.s.n.Self() }
 func (c removalCluster) State() *catalog.State { return c.s.n.State() }
 
-func (c removalCluster) RemoveNode(ctx context.Context, _ string, n ids.Node) error {
+func (c removalCluster) RemoveNode(ctx context.Context, _ string, n ids.Node, _ ...catalog.Body) error {
 	return c.s.RemoveNode(ctx, api.NewRequest(), n.String())
 }
 

@@ -155,7 +155,7 @@ func (s Survey) sessionPath(use singlepath.Use, redirected map[login]redirection
 		path.Nodes = append(path.Nodes, s.State.NodeName(cmp.Or(redirected[loginOf(*session.Session)].by, session.At)))
 	}
 
-	if s.isRedirected(use) {
+	if IsRedirected(s.State, use.Volume, use.Host) {
 		path.Kind = whatif.PathRedirect
 		return path
 	}
@@ -204,12 +204,32 @@ func (s Survey) withRefusals(use singlepath.Use, path whatif.Path) whatif.Path {
 	return path
 }
 
-func (s Survey) isRedirected(use singlepath.Use) bool {
-	if rule, isExported := catalog.RuleFor(s.State.TargetRules(use.Volume), use.Host); isExported {
+// IsRedirected tells whether the nodes send a host's logins for a volume to its server.
+func IsRedirected(st *catalog.State, volume ids.Volume, host string) bool {
+	if rule, isExported := catalog.RuleFor(st.TargetRules(volume), host); isExported {
 		return rule.Paths == catalog.PathsRedirect
 	}
 
-	return s.State.Hosts[use.Host].Paths == catalog.PathsRedirect
+	return st.Hosts[host].Paths == catalog.PathsRedirect
+}
+
+// EndsRedirects tells whether a change may end the redirection of some logins. The paths of an export override those of
+// its hosts.
+func EndsRedirects(before, after *catalog.State) bool {
+	for id, export := range after.Exports {
+		was, existed := before.Exports[id]
+		if existed && was.Paths != export.Paths && export.Paths != catalog.PathsRedirect {
+			return true
+		}
+	}
+
+	for name, host := range after.Hosts {
+		if before.Hosts[name].Paths == catalog.PathsRedirect && host.Paths != catalog.PathsRedirect {
+			return true
+		}
+	}
+
+	return false
 }
 
 // NeedsReports tells whether a node can have anything to report: a share is exported, or logins are redirected.

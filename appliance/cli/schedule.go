@@ -21,9 +21,9 @@ type scheduleCmds struct {
 	Set     scheduleSetCmd     `cmd:"" help:"Change a schedule: what you do not name stays as it is."`
 	Preview schedulePreviewCmd `cmd:"" help:"Show which snapshots a schedule keeps, or would keep."`
 	Run     scheduleRunCmd     `cmd:"" help:"Make the snapshots of a schedule now."`
-	Pause   schedulePauseCmd   `cmd:"" help:"Make no snapshots, and delete none, until the schedule is resumed."`
+	Pause   schedulePauseCmd   `cmd:"" help:"Make and delete no snapshots or backups until it is resumed."`
 	Resume  scheduleResumeCmd  `cmd:"" help:"Resume a paused schedule."`
-	Delete  scheduleDeleteCmd  `cmd:"" help:"Delete a schedule; its snapshots stay."`
+	Delete  scheduleDeleteCmd  `cmd:"" help:"Delete a schedule; its snapshots and backups stay."`
 }
 
 // scheduleRules are the flags that say when snapshots are made, and which are kept.
@@ -448,7 +448,7 @@ func (cmd scheduleDeleteCmd) Run(e *env) error {
 		if err := c.DeleteSchedule(e.ctx, cmd.Name); err != nil {
 			return err
 		}
-		return e.done("Schedule %s is deleted. Its snapshots stay until you delete them, or a pool becomes full.",
-			cmd.Name)
+		return e.done("Schedule %s is deleted. Its backups and snapshots stay until you delete them, but a full "+
+			"pool deletes snapshots.", cmd.Name)
 	})
 }

@@ -11,13 +11,13 @@ import (
 
 type statusCmd struct {
 	Local bool `help:"Show only the local view of the node that is asked."`
-	All   bool `help:"List every warning and every volume. Without it, a terminal gets a summary."`
+	All   bool `help:"List every node, volume and warning, even if the site is healthy."`
 	alertFlags
 }
 
 func (statusCmd) examples() []example {
 	return []example{
-		{"See nodes, volumes and warnings:", "pmsapp status"},
+		{"See whether anything needs attention:", "pmsapp status"},
 		{"Test the cluster's health in a script:", "pmsapp status --check"},
 	}
 }
@@ -37,10 +37,18 @@ func (cmd statusCmd) Run(e *env) error {
 		if err != nil {
 			return err
 		}
-		all := cmd.All || widthOf(e.Out) == 0 // Output to a pipe lists all volumes, because scripts may look for any.
-		if err := e.show(s, func(w io.Writer) { showStatus(w, s, all) }); err != nil {
+
+		err = e.show(s, func(w io.Writer) {
+			if !cmd.All && !cmd.Local && isQuiet(s) {
+				showQuietStatus(w, s)
+			} else { // A pipe gets all warnings and volumes, because scripts may look for any.
+				showStatus(w, s, cmd.All || widthOf(e.Out) == 0)
+			}
+		})
+		if err != nil {
 			return err
 		}
+
 		return cmd.verdict(s)
 	})
 }

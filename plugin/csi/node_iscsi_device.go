@@ -122,7 +122,7 @@ func (n *Node) loginError(ctx context.Context, l lunAccess, err error) error {
 	if ctx.Err() != nil || exitCode(err) == timeOut {
 		return statusError(codes.Unavailable,
 			"this node could not log in at %s in time: check that no firewall is between "+
-				"them, and that pmsapp status shows a leader (%v)", l.portal, err)
+				"them, and that pmsapp node list shows a leader (%v)", l.portal, err)
 	}
 	if exitCode(err) == noDaemon {
 		return statusError(codes.Unavailable,

@@ -213,7 +213,7 @@ func (s *updatedSite) installsSecurityUpdatesOnOneNode(t *testing.T) {
 
 	for _, want := range []string{"5 updates are pending, 3 for security.", "6 updates are pending, 4 for security."} {
 		runUntil(t, s.machines(t), "the status to say "+want, func() bool {
-			out, _ := s.command("status").Output()
+			out, _ := s.command("status", "--all").Output()
 			return strings.Contains(string(out), want) && !strings.Contains(string(out), "not known yet")
 		})
 	}

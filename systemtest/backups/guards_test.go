@@ -143,7 +143,7 @@ func (s *site) costsAreShown(vm *disk) {
 func (s *site) everythingShown() string {
 	s.T.Helper()
 	var all strings.Builder
-	for _, command := range []string{"status", "event list", "repository list", "repository show offsite",
+	for _, command := range []string{"status --all", "event list", "repository list", "repository show offsite",
 		"backup list", "schedule show nightly", "volume show vm1"} {
 		fmt.Fprintln(&all, s.Run(command), s.Run(command+" --json"))
 	}

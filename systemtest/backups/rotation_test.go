@@ -60,7 +60,7 @@ func TestRotation(t *testing.T) {
 		t.Errorf("the disk that is back has got %+v", b)
 	}
 	s.shows(s.Run("backup list"), "usb2 is unplugged")
-	s.shows(s.Run("status"), "usb2 (unplugged)")
+	s.shows(s.Run("status --all"), "usb2 (unplugged)")
 	s.Refuses("--from", "backup delete db latest --yes")
 
 	night := slices.Clone(db.want)

@@ -156,7 +156,7 @@ func TestSiteLoss(t *testing.T) {
 	if b := ask[api.Backup](old, "backup show db latest"); b.Name != run || b.Read > mib {
 		t.Errorf("the second backup has read more than what has changed: %+v", b)
 	}
-	old.shows(old.Run("status"), "Backups to offsite: the last good run is")
+	old.shows(old.Run("status --all"), "Backups to offsite: the last good run is")
 	old.shows(old.Run("volume show vm1"), run+" in offsite")
 	wantVM, wantDB := old.snapshot("vm1", run, len(vm.want)), slices.Clone(db.want)
 

@@ -180,10 +180,14 @@ export const runSchedule = (name, backsUp) => press('Run now…', () => sure(`Ru
   }))
 
 const pause = x => asks({ text: x.paused ? 'Resume' : 'Pause', key: `schedule-pause-${x.name}`, title: `${x.paused ? 'Resume' : 'Pause'} ${x.name}`, danger: false,
-  says: x.paused ? 'Snapshots are made and deleted again.' : 'No snapshots are made, and none are deleted, until you resume the schedule.',
+  says: x.paused ? `${x.backup_to ? 'Backups' : 'Snapshots'} are made and deleted again.`
+    : `No ${x.backup_to ? 'backups' : 'snapshots'} are made, and none are deleted, until you resume the schedule.`,
   change: { path: path('schedules', x.name), body: { paused: !x.paused } }, cli: `pmsapp schedule ${x.paused ? 'resume' : 'pause'} ${shell(x.name)}` })
 
-const remove = x => sure(`Delete ${x.name}`, `No new snapshots are made. The ${count(x.snapshots, 'snapshot')} of the schedule stay until you delete them, or a pool becomes full.`, {
+const remove = x => sure(`Delete ${x.name}`, x.backup_to
+  ? 'No new backups are made. The existing ones stay until you delete them.'
+  : `No new snapshots are made. The ${count(x.snapshots, 'snapshot')} of the schedule stay ` +
+    `until you delete them, or a pool becomes full.`, {
   key: `schedule-delete-${x.name}`, button: 'Delete schedule',
   send: () => ({ method: 'DELETE', path: path('schedules', x.name) }), cli: () => `pmsapp schedule delete ${shell(x.name)}`,
   done: () => { location.hash = '#/protection' },

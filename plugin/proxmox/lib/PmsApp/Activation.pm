@@ -91,7 +91,7 @@ sub reached {
     }
     PmsApp::Boot::HaRecovery::note_refusal($disk->{vmid});
     die(($refusal ? $refusal->{text} : '') . 'The portal ' . $disk->portal . ' does not answer. Look whether a node of '
-        . "pmsApp leads (pmsapp status), and whether this host reaches that address.\n");
+        . "pmsApp leads (pmsapp node list), and whether this host reaches that address.\n");
 }
 
 # answers tells whether the portal of a disk takes connections. If that is at a home address, and only the virtual address

@@ -38,6 +38,7 @@
 //	iotrace     the times at which a sample of requests reaches each stage
 //	sendbuffer  the order of responses, and a short queue in the socket, while volumes share a full link
 //	sparse      the data in a disk image, and a checksum that ignores its holes
+//	writemerge  how long a write waits for adjacent ones, with which it is merged
 //
 // Other people's disks:
 //

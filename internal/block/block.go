@@ -99,6 +99,9 @@ type Request struct {
 	// Connection identifies the host connection that has sent the request. It may be set if the volume is exclusive. A
 	// Read may then be answered under the lease, without asking other nodes.
 	Connection Connection
+	// Sender is the host connection that has sent a Write, also if the volume is not exclusive. It is 0 for the node's
+	// own writes. The device may merge adjacent writes of one sender, which then have the same outcome.
+	Sender Connection
 	// Trace, if not nil, records the time at which the device begins and ends each stage of the request.
 	Trace *iotrace.Request
 

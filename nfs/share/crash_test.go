@@ -269,7 +269,7 @@ func TestCrashAtEveryStep(t *testing.T) {
 // TestCrashUnderManyWriters: eight writers write records of their own to one file. Everything that was answered is
 // there.
 func TestCrashUnderManyWriters(t *testing.T) {
-	const writers, record, records = 8, 1500, 12
+	const writers, record, records = 8, 1500, 36
 	for die := 5; die < 400; die += 11 {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 2<<20, uint64(die))
@@ -310,6 +310,7 @@ func TestCrashUnderManyWriters(t *testing.T) {
 			}
 			close(answered)
 			s.Close(nil)
+			w.disarm() // Merged writes may have needed fewer steps.
 			if s, err = w.lead(); err != nil {
 				t.Fatal(err)
 			}

@@ -2,54 +2,81 @@ package share
 
 import (
 	"context"
+	"slices"
 	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/writemerge"
 )
 
 // fileRangeLock orders the changes of one file. Changes whose ranges overlap are made one after the other, in the order
 // of their arrival.
 type fileRangeLock struct {
-	mu    sync.Mutex   // guards what follows
-	cond  *sync.Cond   // uses mu; made when a change has to wait for the first time
-	queue []*fileRange // changes in progress and waiting ones, in the order of their arrival
+	mu    sync.Mutex     // guards what follows
+	cond  *sync.Cond     // uses mu; made when a change has to wait for the first time
+	queue []*lockedRange // changes in progress and waiting ones, in the order of their arrival
+
+	gathering []*mergedWrite // those that wait for adjacent writes (write_merge.go)
+	history   writemerge.History
+	began     time.Time // the times of history count from here
+}
+
+// lockedRange is the lock of one change.
+type lockedRange struct {
+	fileRange
+	write *queuedWrite // nil if the change is no write
+}
+
+// belongsTo tells whether the lock is that of a write which is merged into m. The parameter may be nil.
+func (p *lockedRange) belongsTo(m *mergedWrite) bool {
+	return m != nil && p.write != nil && p.write.head == m
 }
 
 // enter waits until the range [lo, hi) may be changed. The caller must release the range with the method leave.
-func (g *fileRangeLock) enter(lo, hi int64) *fileRange {
-	p := &fileRange{lo, hi}
+func (g *fileRangeLock) enter(lo, hi int64) *lockedRange {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
+	p := &lockedRange{fileRange: fileRange{lo, hi}}
 	g.queue = append(g.queue, p)
-	for !g.isUnblocked(p) {
-		if g.cond == nil {
-			g.cond = sync.NewCond(&g.mu)
-		}
-		g.cond.Wait()
+	for !g.isUnblocked(p, nil) {
+		g.await()
 	}
+
 	return p
 }
 
-// isUnblocked tells whether no earlier range in the queue overlaps p.
-func (g *fileRangeLock) isUnblocked(p *fileRange) bool {
+// isUnblocked tells whether no earlier range in the queue overlaps p, apart from those of a merged write, if one is
+// given.
+func (g *fileRangeLock) isUnblocked(p *lockedRange, except *mergedWrite) bool {
 	for _, q := range g.queue {
 		if q == p {
 			return true
 		}
-		if q.lo < p.hi && p.lo < q.hi {
+		if q.lo < p.hi && p.lo < q.hi && !q.belongsTo(except) {
 			return false
 		}
 	}
 	return false
 }
 
-func (g *fileRangeLock) leave(p *fileRange) {
+func (g *fileRangeLock) leave(p *lockedRange) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for i, q := range g.queue {
-		if q == p {
-			g.queue = append(g.queue[:i], g.queue[i+1:]...)
-			break
-		}
+
+	g.queue = slices.DeleteFunc(g.queue, func(q *lockedRange) bool { return q == p })
+	g.wakeAll()
+}
+
+// await waits for the next call of wakeAll. The callers of both hold mu.
+func (g *fileRangeLock) await() {
+	if g.cond == nil {
+		g.cond = sync.NewCond(&g.mu)
 	}
+	g.cond.Wait()
+}
+
+func (g *fileRangeLock) wakeAll() {
 	if g.cond != nil {
 		g.cond.Broadcast()
 	}

@@ -28,26 +28,31 @@ func (s *Share) lockAndWrite(ctx context.Context, r nfs.Ref, off uint64, data *p
 	}
 	f := s.files.get(r.Ino)
 	defer s.files.put(f)
-	lo, hi := int64(off), int64(off)+int64(len(p))
-	for {
-		q := f.rangeLock.enter(lo&^(filetree.Block-1), roundUp(hi))
-		err := s.mayWrite(ctx, f, r, hi)
-		if err == nil {
-			var out nfs.WriteResult
-			if out, err = s.write(ctx, f, r, lo, data); err == nil {
-				f.rangeLock.leave(q)
-				if s.joinZeros(ctx, f, lo, p) {
-					out.Wcc = s.wcc(r)
-				}
-
-				return out, nil
-			}
+	bytes := fileRange{int64(off), int64(off) + int64(len(p))}
+	write := func(at int64, merged *payload) (nfs.WriteResult, error) {
+		if err := s.mayWrite(ctx, f, r, at+int64(len(merged.bytes))); err != nil {
+			return nfs.WriteResult{}, err
 		}
-		f.rangeLock.leave(q)
+
+		return s.write(ctx, f, r, at, merged)
+	}
+
+	for {
+		// writeSegments may widen a merged write to whole blocks, and it must still fit into one request.
+		w := &queuedWrite{ctx: ctx, ref: r, bytes: bytes, data: data, maxLen: s.cfg.Device.Geometry().MaxLen / 2}
+		out, err := f.rangeLock.writeLocked(w, write)
+		if err == nil {
+			if s.joinZeros(ctx, f, bytes.lo, p) {
+				out.Wcc = s.wcc(r)
+			}
+
+			return out, nil
+		}
 		if !errors.Is(err, errTailNotZeroed) {
 			return nfs.WriteResult{Wcc: s.wcc(r)}, s.confirmIfStatus(ctx, err)
 		}
-		q = f.rangeLock.enter(0, filetree.MaxFile)
+
+		q := f.rangeLock.enter(0, filetree.MaxFile)
 		err = s.zeroTail(ctx, f, r)
 		f.rangeLock.leave(q)
 		if err != nil {
@@ -309,42 +314,40 @@ func (s *Share) advanceFileTime(f *fileState) error {
 // read-modify-write, except in new space; the range lock keeps other writes away from them.
 func (s *Share) writeSegments(to writePlacement, p *payload, durable bool) error {
 	var reads, writes []*block.Request
+	var copies []func()
 	for _, g := range to.segments {
-		data := p.bytes[g.at : g.at+g.n]
+		data, end := p.bytes[g.at:g.at+g.n], g.vol+int64(g.n)
 
 		// New space reads as zeros, so a small file takes one write of whole blocks, and no read.
-		lo, hi := g.vol&^(filetree.Block-1), roundUp(g.vol+int64(g.n))
-		if n := hi - lo; n > int64(g.n) && n <= nfs3.MaxIO && to.isNew(lo, hi) {
-			b := block.Get(int(n))
-			defer block.Put(b)
-			clear(b)
-			copy(b[g.vol-lo:], data)
-			writes = append(writes, &block.Request{Op: block.Write, Off: lo, Len: n, Data: b, FUA: durable})
+		lo, hi := g.vol&^(filetree.Block-1), roundUp(end)
+		isNew := to.isNew(lo, hi)
+		if !isNew {
+			lo, hi = g.vol&^(s.block-1), (end+s.block-1)&^(s.block-1)
+		}
+		if lo == g.vol && hi == end {
+			writes = append(writes, p.request(g.vol, data, durable))
 			continue
 		}
 
-		for _, part := range splitBlocks(g.vol, int64(len(data)), s.block) {
-			d := data[part.at : part.at+part.n]
-			if part.whole {
-				writes = append(writes, p.request(g.vol+part.at, d, durable))
-				continue
-			}
-			at := (g.vol + part.at) &^ (s.block - 1)
-			b := block.Get(int(s.block))
-			defer block.Put(b)
-			reads = append(reads, &block.Request{Op: block.Read, Off: at, Len: s.block, Data: b,
-				Owner: partialBlock{b[g.vol+part.at-at:], d}})
-			writes = append(writes, &block.Request{Op: block.Write, Off: at, Len: s.block, Data: b, FUA: durable})
+		// The partial blocks go in one request with the rest, or they would wait for its flush.
+		b := block.Get(int(hi - lo))
+		defer block.Put(b)
+		if isNew {
+			clear(b)
+		} else {
+			reads = append(reads, s.partialBlockReads(b, lo, fileRange{g.vol, end})...)
 		}
+		copies = append(copies, func() { copy(b[g.vol-lo:], data) })
+		writes = append(writes, &block.Request{Op: block.Write, Off: lo, Len: hi - lo, Data: b, FUA: durable})
 	}
+
 	if len(reads) > 0 {
 		if err := s.submitAndWait(reads); err != nil {
 			return err
 		}
-		for _, q := range reads {
-			d := q.Owner.(partialBlock)
-			copy(d.to, d.from)
-		}
+	}
+	for _, copyData := range copies {
+		copyData()
 	}
 
 	for _, w := range writes {
@@ -357,29 +360,14 @@ func (s *Share) writeSegments(to writePlacement, p *payload, durable bool) error
 	return err
 }
 
-// partialBlock is the part of a block that is replaced (to) and the new data (from).
-type partialBlock struct{ to, from []byte }
+// partialBlockReads returns the reads that fill the first and the last block of b, unless a write covers them. The
+// buffer b stands for the volume from the offset off on.
+func (s *Share) partialBlockReads(b []byte, off int64, written fileRange) (reads []*block.Request) {
+	for _, at := range slices.Compact([]int64{off, off + int64(len(b)) - s.block}) {
+		if at < written.lo || at+s.block > written.hi {
+			reads = append(reads, &block.Request{Op: block.Read, Off: at, Len: s.block, Data: b[at-off:][:s.block]})
+		}
+	}
 
-// part is a piece of a write: n bytes at the offset `at`. If the field whole is set, it consists of whole blocks.
-// Otherwise it is a fraction of one block.
-type part struct {
-	at, n int64
-	whole bool
-}
-
-// splitBlocks divides n bytes at off into whole blocks and the incomplete blocks before and after them.
-func splitBlocks(off, n, block int64) (all []part) {
-	at := int64(0)
-	if head := min((block-off%block)%block, n); head > 0 {
-		all = append(all, part{0, head, false})
-		at = head
-	}
-	if body := (n - at) &^ (block - 1); body > 0 {
-		all = append(all, part{at, body, true})
-		at += body
-	}
-	if at < n {
-		all = append(all, part{at, n - at, false})
-	}
-	return all
+	return reads
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/writemerge"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -64,9 +65,11 @@ type Core struct {
 	lastWriter    block.Connection // the connection whose write was acknowledged last (read_lease.go)
 	rangeLocks    lockTree         // the range locks
 	grantedLocks  lockQueue        // range locks that were granted, and whose owners have not begun yet
-	parked        parkedList       // parts of requests that cannot start or go on now
-	waitingCopies chunkCopyQueue   // copies that cannot start now
-	rescan        bool             // something has changed: try everything again that is parked or waiting
+	gathering     []*request       // writes that hold their locks, and wait for adjacent ones (request_merge.go)
+	mergeHistory  writemerge.History
+	parked        parkedList     // parts of requests that cannot start or go on now
+	waitingCopies chunkCopyQueue // copies that cannot start now
+	rescan        bool           // something has changed: try everything again that is parked or waiting
 
 	seq peer.Seq // the highest sequence number that was given to a write-intent bit
 	// The field durable is a write-intent sequence number that every member has reached: each member has recorded this
@@ -237,7 +240,9 @@ func (c *Core) runPending() {
 			s.queued = false
 			switch {
 			case s.req != nil:
-				c.beginRequest(s.req)
+				if !c.mergeGranted(s.req) {
+					c.beginRequest(s.req)
+				}
 			case s.repair != nil:
 				c.beginRepair(s.repair)
 			case s.scrub != nil:
@@ -258,6 +263,7 @@ func (c *Core) runPending() {
 			c.pumpPoint() // the caller of StepSnapshotPoint learns that the mirror has ended
 			return
 		}
+		c.pumpMerges()
 		c.adjustInSyncSet()
 		c.pumpRecords()
 		c.pumpRefusedClears()

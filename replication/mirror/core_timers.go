@@ -58,6 +58,9 @@ func (c *Core) Next() (time.Duration, bool) {
 	if c.holding {
 		at = min(at, c.holdAt)
 	}
+	for _, q := range c.gathering {
+		at = min(at, q.merge.wait.Until())
+	}
 	for i := range c.slots {
 		s := &c.slots[i]
 		if !c.needsSession(i) || s.up {

@@ -44,6 +44,7 @@ type request struct {
 	isGated    bool     // its answer waits for the catalog (eligible_replicas.go)
 
 	discard discardState // request_discard.go
+	merge   mergeState   // request_merge.go
 
 	trace      *iotrace.Request // nil: no trace follows the request
 	wnext      *request         // the next request that waits for the confirmation of the same node
@@ -237,16 +238,26 @@ func (c *Core) advanceRequest(q *request) {
 	}
 	if q.parts.n == 0 && q.state == completed {
 		c.reqs.remove(q)
-		c.live--
-		*q = request{next: c.free.requests}
-		c.free.requests = q
+		c.freeRequest(q)
 	}
+}
+
+// freeRequest recycles a request that is over, and its followers.
+func (c *Core) freeRequest(q *request) {
+	for _, follower := range q.merge.followers {
+		c.freeRequest(follower)
+	}
+
+	c.live--
+	*q = request{next: c.free.requests}
+	c.free.requests = q
 }
 
 // unlockRange releases the range of a request.
 func (c *Core) unlockRange(q *request) {
 	if q.locked {
 		q.locked = false
+		c.unlockFollowers(q)
 		c.rangeLocks.release(&q.span, &c.grantedLocks)
 	}
 }
@@ -300,8 +311,17 @@ func (c *Core) completeIfConfirmed(q *request) {
 	c.advanceRequest(q)
 }
 
-// completeRequest gives the result to the client.
+// completeRequest gives the result to the client, or to all clients of a merged write.
 func (c *Core) completeRequest(q *request) {
+	if q.merge.head != nil {
+		c.completeMerged(q)
+	} else {
+		c.answerRequest(q)
+	}
+}
+
+// answerRequest gives the result to the client of one request.
+func (c *Core) answerRequest(q *request) {
 	if q.discard.level != block.NoDiscard {
 		c.endDiscard(q)
 	}

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"math"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
@@ -53,6 +54,9 @@ func (q *request) waitsForTurn() bool { return q.discard.copies > 0 && !q.discar
 func (q *request) partLimit() int {
 	if q.discard.copies > 0 {
 		return maxCopyingParts
+	}
+	if q.merge.buffer != nil { // Its parts are to share a flush.
+		return math.MaxInt
 	}
 
 	return maxParts

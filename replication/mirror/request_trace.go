@@ -83,11 +83,27 @@ func (c *Core) traceLocalRequest(r *block.Request) *iotrace.Request {
 	return c.tracing.trace.Begin(rec, c.traceNow())
 }
 
+func (q *request) isTraced() bool { return q.trace != nil || q.merge.isTraced }
+
+// traces returns the records of a request, and of the writes that are merged into it.
+func (q *request) traces() (all []*iotrace.Request) {
+	if q.trace != nil {
+		all = append(all, q.trace)
+	}
+	for _, follower := range q.merge.followers {
+		all = append(all, follower.traces()...)
+	}
+
+	return all
+}
+
 // traceCall notes that a part of a traced request was sent to a node.
 func (c *Core) traceCall(q *request, k *call) {
 	i := int(k.slot)
 	k.at, k.TimeLink = c.now, !c.tracing.isQuick.has(i)
-	q.trace.RecordCall(c.slots[i].node, false, c.traceNow())
+	for _, t := range q.traces() {
+		t.RecordCall(c.slots[i].node, false, c.traceNow())
+	}
 }
 
 // traceAnswer notes that a node has answered a part of a traced request.
@@ -103,7 +119,9 @@ func (c *Core) traceAnswer(q *request, k *call) {
 	if 2*link.Took >= took-k.Link.Queued {
 		link.Took += k.Link.Queued
 	}
-	q.trace.RecordAnswer(c.slots[i].node, c.traceNow(), link)
+	for _, t := range q.traces() {
+		t.RecordAnswer(c.slots[i].node, c.traceNow(), link)
+	}
 }
 
 // traceEnd notes that a traced request has its result.

@@ -46,11 +46,14 @@ type batchLane struct {
 	anticipated int // how many writes the next batch waits for; 0: it does not wait
 }
 
-// batchable reports whether a command may wait for others and be carried out with them. Only writes of whole blocks do,
-// and only if the file has asynchronous I/O, or its flushes are slow.
+// batchable reports whether a command may wait for others and be carried out with them. Only writes do, and only if the
+// file has asynchronous I/O, or its flushes are slow.
 func (r *replica) batchable(c *peer.Call, p *pool) bool {
-	if c.Kind != peer.Write || c.Repair || c.KeepReserve || c.Len > maxBatched || (c.Off|c.Len)%sumBlock != 0 {
+	if c.Kind != peer.Write || c.Repair || c.KeepReserve || c.Len > maxBatched {
 		return false
+	}
+	if (c.Off|c.Len)%sumBlock != 0 { // A batch reads their partial blocks one after the other.
+		return c.Len > maxShort && p.window.IsSlow()
 	}
 
 	return (r.batched.Load() && !p.aioQueues.IsExhausted.Load()) || p.window.IsSlow()

@@ -90,6 +90,10 @@ func (r *replica) unfinishedUnit(l *batchLane) int {
 
 	last := l.waiting[len(l.waiting)-1].c
 	end := last.Off + last.Len
+	if end%sumBlock != 0 { // The rest shares a block with this write, and so waits for it.
+		return 0
+	}
+
 	unit, needsZeros := vfs.UnitToZero(r.data, last.Off)
 	if !needsZeros || end >= unit.Off+unit.Len || int64(l.recentDepth())*last.Len < unit.Len {
 		return 0

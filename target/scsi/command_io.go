@@ -263,7 +263,7 @@ func (c *command) submit(op block.Op, lba, n uint64, data []byte, fua bool) {
 	if c.kind == kRead {
 		c.req.Burst, c.req.MayExchange = c.readBurst(), true
 	}
-	c.req.Connection = c.connection()
+	c.req.Connection, c.req.Sender = c.connection(), c.nexus.sender
 	c.st.dev.Submit(&c.req)
 }
 

@@ -83,7 +83,7 @@ func (t *Target) Nexus(l target.Login) *Nexus {
 	if port == 0 {
 		port = t.group
 	}
-	x := &Nexus{target: t, login: l, port: port, units: make(map[uint16]unit),
+	x := &Nexus{target: t, login: l, port: port, units: make(map[uint16]unit), sender: block.NewConnection(),
 		ports: reservation.Nexus{Initiator: reservation.PortName(l.Initiator, l.ISID), Port: port}}
 	t.mu.Lock()
 	t.nexuses[x] = struct{}{}
@@ -115,6 +115,7 @@ func (u unit) writeProtected() (sense, bool) {
 // commands on the units of the target's LUN map.
 type Nexus struct {
 	connection block.Connection // 0: its commands get no lease
+	sender     block.Connection // block.Request.Sender
 
 	target *Target
 	login  target.Login

@@ -42,7 +42,7 @@ func (s jobView) outcome(t task.Ref) task.Task {
 		if len(r.Deletions) > 0 {
 			return task.Continues()
 		}
-		isDone = r.MayWrite() == nil && r.FailureOf(catalog.JobPrune).Count == 0
+		isDone = r.MayWrite() == nil && (t.Part(1) != pruning || r.FailureOf(catalog.JobPrune).Count == 0)
 	case api.TaskBackupCheck:
 		isDone = since(r.Upkeep.Checked) && r.Upkeep.Bad == 0
 	case api.TaskBackupClean:
@@ -110,6 +110,9 @@ func (s jobView) maintenanceTasks(r catalog.Repository) (out []task.Task) {
 		if isWanted || j.State == api.JobRunning {
 			t := task.OfJob(j)
 			t.ID, t.Kind, t.Title, t.Repository = maintenanceTaskID(kind, r.ID), kind, title+r.Name, r.Name
+			if kind == api.TaskBackupDelete && !isWanted {
+				t.ID = task.Key(t.ID, pruning)
+			}
 			out = append(out, t)
 		}
 	}
@@ -123,6 +126,9 @@ func (s jobView) maintenanceTasks(r catalog.Repository) (out []task.Task) {
 	add(api.TaskBackupLocks, "extension of the locks in ", false, catalog.JobLocks)
 	return out
 }
+
+// pruning ends the key of a deletion by the rules of schedules, whose failure is not that of an admin's deletion.
+const pruning = "prune"
 
 func maintenanceTaskID(kind task.Kind, repository ids.ID) string {
 	return task.Key(string(kind), repository)

@@ -91,6 +91,11 @@ func (c *Core) restoredCandidate(tv *catalog.Volume, p catalog.Place) ForceCandi
 		k.Behind, _ = tv.StaleReplicaIn(p.Pool)
 	}
 
+	// However old the catalog is, a member had reached its mark. The mark says nothing about another lineage, or about
+	// a replica that was made anew and is not complete.
+	isFormerMember := why == "" && k.InSync && !k.OtherLineage && k.Complete()
+	k.Reverted = isFormerMember && isBehindMark(tv, p, rep)
+
 	return k
 }
 

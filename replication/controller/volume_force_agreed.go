@@ -43,7 +43,7 @@ func objectionTo(v *catalog.Volume, all []ForceCandidate, isQuorumForced bool) F
 	}
 
 	hasChanged := func(k ForceCandidate) bool {
-		return !k.InSync || k.OtherLineage || k.Size != v.Size || k.Epoch < v.EpochOf(k.Place.Pool)
+		return !k.InSync || k.OtherLineage || k.Reverted || k.Size != v.Size || k.Epoch < v.EpochOf(k.Place.Pool)
 	}
 
 	knowsLaterEpoch := func(k ForceCandidate) bool { return k.Epoch > v.EpochOf(k.Place.Pool) }

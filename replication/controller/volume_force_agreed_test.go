@@ -6,6 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
 func TestReplicasAgreeOnlyIfNoNewerOneCanExist(t *testing.T) {
@@ -61,6 +62,25 @@ func TestReplicasAgreeOnlyIfNoNewerOneCanExist(t *testing.T) {
 		}
 		if got == "" && chosen.Seq != x.all[len(x.all)-1].Seq {
 			t.Errorf("%s: expected the replica with the highest sequence number, got %+v", name, chosen)
+		}
+	}
+}
+
+func TestAgreedForceLeavesAReplicaThatIsBehindItsMark(t *testing.T) {
+	for mark, want := range map[uint64]ForceObjection{5: "", 6: CatalogDisagrees} {
+		s := &script{t: t, w: newWorld(), live: map[ids.Node]uint64{}}
+		s.runAll("node a a.1; volume v a.1; replica v a.1 5 5")
+
+		tv := &s.w.view.Volumes[0]
+		tv.Foreign, tv.ProgressMark, s.w.view.Ancestors = true, mark, []catalog.Ancestor{{}}
+		s.runAll("core a; lead; commit; open a")
+		s.step(CommandDone{ID: next(s, &s.cmds).(Command).ID, Answer: peer.Response{Birth: ids.ID{1}}})
+		s.runAll("wait 1m")
+
+		all, err := s.c.ForceCandidates(tv.ID)
+		if _, got := AgreedReplica(tv, all, true); err != nil || got != want {
+			t.Errorf("with the mark %d: expected the objection %q, got %q and the error %v for %+v", mark, want, got,
+				err, all)
 		}
 	}
 }

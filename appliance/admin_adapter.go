@@ -77,7 +77,7 @@ func (n *node) CloseVolumes(ctx context.Context) {
 	n.closeSharesInOrder()
 	serving.DrainAll(ctx, n.lead.openMirrors, n.controller.Status, // also the volumes that other nodes serve
 		func(ctx context.Context, m map[ids.Volume]controller.Mirror) { serving.Drain(ctx, n.log, m) })
-	n.controller.SaveProgress()
+	n.controller.SaveProgress(lastMarksWait)
 	n.controller.Follow()
 	n.offers.EndAll(serving.AsLeader)
 }

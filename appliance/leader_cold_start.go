@@ -26,7 +26,7 @@ func (l *leadership) askStandbyThenLead() {
 	c.cancel = cancel
 	c.work.Go(func() {
 		if err := n.extensions.Standby.AskAtStart(ctx); err != nil && ctx.Err() == nil {
-			n.log.Error("the standby site was promoted, but the paired volumes cannot be held back", "err", err)
+			n.log.Error("the paired volumes are served, although the standby site may have been promoted", "err", err)
 		}
 
 		c.mu.Lock()

@@ -12,6 +12,13 @@ import (
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
+// A leader that stops waits this long for the catalog to record the progress marks, before and after the drain. The
+// first wait is short, because it delays the drain if there is no quorum.
+const (
+	firstMarksWait = 500 * time.Millisecond
+	lastMarksWait  = 2 * time.Second
+)
+
 // handOver makes another node the leader, if this node leads and has not failed. If no other node can lead, it drains
 // the local mirrors instead, which makes all their data durable.
 func (n *node) handOver(ctx context.Context, cause error) {
@@ -19,6 +26,10 @@ func (n *node) handOver(ctx context.Context, cause error) {
 	if cause != nil || !n.cluster.IsLeader() {
 		return
 	}
+
+	// If the other nodes stop, too, there may be no quorum after the drain, or no next leader that serves the volumes.
+	n.controller.SaveProgress(firstMarksWait)
+
 	err := retryHandOver(ctx, n.hasSuccessor, func() error { return n.controller.HandOver(ctx, ids.Node{}) })
 	if err != nil {
 		n.log.Info("no other node can take over the leadership", "err", err)
@@ -26,7 +37,7 @@ func (n *node) handOver(ctx context.Context, cause error) {
 		n.closeSharesInOrder()
 		// Drain has its own timeout, since the failed hand-over may have used up the deadline of ctx.
 		serving.Drain(context.Background(), n.log, n.localMirrors())
-		n.controller.SaveProgress()
+		n.controller.SaveProgress(lastMarksWait)
 	}
 }
 

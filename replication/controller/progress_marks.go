@@ -20,8 +20,6 @@ const (
 	progressInterval = 10 * time.Second
 	// pausePerMark lengthens that interval if many volumes are busy, to bound what the Raft log gets.
 	pausePerMark = 100 * time.Millisecond
-	// progressWait bounds how long a shutdown waits for the last marks. The volumes are closed by then.
-	progressWait = 2 * time.Second
 )
 
 // ProgressQuery lists the volumes that have an open mirror, with the present versions of their in-sync sets. The caller
@@ -52,7 +50,17 @@ func (c *Core) NewProgress(answered catalog.RecordProgress) catalog.RecordProgre
 	return answered
 }
 
-// isBehindMark tells whether a replica lacks a sequence number that the catalog knows it to have had.
+// hasCurrentReport tells whether no mirror can have written to the replica at a fenced place since its node has
+// described it. An older report has a lower number than the replica, and must not be compared with a mark.
+func (c *Core) hasCurrentReport(tv *catalog.Volume, p catalog.Place) bool {
+	v := c.current.vols[tv.ID]
+
+	return v.stage == idle && c.current.knowsGeneration(p.Node, tv.ID) &&
+		c.current.nodes[p.Node].lastAnswered >= v.restored
+}
+
+// isBehindMark tells whether a replica lacks a sequence number that the catalog knows it to have had. The report must
+// be current.
 func isBehindMark(v *catalog.Volume, p catalog.Place, rep peer.FencedReplica) bool {
 	return uint64(rep.Seq) < v.ProgressMarkOf(p.Pool)
 }
@@ -71,9 +79,9 @@ func (r *Controller) keepProgress() {
 	}
 }
 
-// SaveProgress records the marks of all volumes. It is for a leader that stops without a hand-over, and has to be
-// called after the mirrors are drained.
-func (r *Controller) SaveProgress() { r.recordProgress(progressWait) }
+// SaveProgress records the marks of all volumes at once, for a leader that stops. They cover the last writes only if
+// the mirrors are drained.
+func (r *Controller) SaveProgress(within time.Duration) { r.recordProgress(within) }
 
 // recordProgress proposes the marks that have risen, and returns how many these are. If the proposal is lost, the next
 // call finds them again.

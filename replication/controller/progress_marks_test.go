@@ -113,7 +113,7 @@ func TestMarksShareOneCommitAndCostAnIdleClusterNone(t *testing.T) {
 		s.expect(t, "another hour without writes", 7, 2)
 
 		s.durable.Store(8)
-		s.r.SaveProgress()
+		s.r.SaveProgress(time.Second)
 		s.expect(t, "a shutdown", 8, 2, 2)
 	})
 }
@@ -124,9 +124,36 @@ func TestNoMarkIsProposedBeforeTheUpgradeIsFinished(t *testing.T) {
 
 		s.durable.Store(7)
 		time.Sleep(time.Minute)
-		s.r.SaveProgress()
+		s.r.SaveProgress(time.Second)
 		s.expect(t, "writes", 0)
 	})
+}
+
+// A node describes its replicas when it is fenced. They have higher numbers once the volume was served.
+func TestForceComparesOnlyCurrentReportsWithTheMark(t *testing.T) {
+	const served = "copies; core c; lead; commit; open a b c; commit; opened v; shrunk v b"
+
+	for name, c := range map[string]struct {
+		before, after string
+		isReverted    bool
+	}{
+		"a report from before the writes": {before: served, after: "view; lose a; fail a; wait 10s"},
+		"a report from after them": {before: "outsync v b", after: "core c; lead; commit; open b c; fail a; wait 10s",
+			isReverted: true},
+	} {
+		s := &script{t: t, w: newWorld(), live: map[ids.Node]uint64{}}
+		s.runAll("node a a.1; node b b.1; node c c.1; volume v a.1 b.1; replica v a.1 5 5; replica v b.1 5 5")
+		s.runAll(c.before)
+
+		s.w.view.Volumes[0].StaleReplicas[0].ProgressMark = 9
+		s.runAll(c.after)
+
+		all, err := s.c.ForceCandidates(volumeID("v"))
+		if err != nil || !all[1].Fenced || all[1].Reverted != c.isReverted {
+			t.Errorf("%s: expected the replica on b to count as reverted: %v, got %+v and the error %v after:\n%s",
+				name, c.isReverted, all, err, &s.out)
+		}
+	}
 }
 
 func TestLoneMemberIsServedOnlyIfItReachesTheMark(t *testing.T) {

@@ -112,7 +112,7 @@ func (c *Core) ForceCandidates(id ids.Volume) ([]ForceCandidate, error) {
 		if pl := c.fencedPool(p); pl != nil {
 			k.Fenced, k.Seq, k.Size, k.Active = true, rep.Seq, rep.Spec.Size, rep.Active
 			k.Reverted = p != listed || last != 0 && last != c.current.epoch && !peer.ContainsEpoch(pl.Accepted, last)
-			k.Reverted = k.Reverted || (why == "" && isBehindMark(tv, p, rep))
+			k.Reverted = k.Reverted || (why == "" && c.hasCurrentReport(tv, p) && isBehindMark(tv, p, rep))
 			if n := len(pl.Accepted); n > 0 {
 				k.Epoch = pl.Accepted[n-1].Hi
 			}

@@ -77,7 +77,8 @@ schedule lock_days | schedule set nightly --lock-days 1
 schedule destinations | schedule set nightly --backup-to nas
 schedule freeze | schedule set nightly --freeze
 schedule paused | schedule pause nightly
-receiver form least weekly | notify add chat $URL --change --type webhook --min-severity critical --weekly
+receiver form | notify add chat $URL --change --type webhook --secret-file $DIR/other
+receiver least weekly | notify add chat $URL --change --type slack --min-severity critical --weekly
 receiver url url_file | notify add chat $URL/secret --change --type slack
 receiver user secret_file | notify add chat $URL --change --type slack --user me --secret-file $DIR/other
 heartbeat url_file | heartbeat set $URL/second

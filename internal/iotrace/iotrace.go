@@ -49,6 +49,13 @@ type Call struct {
 	// Sent and Answered are times since the beginning of the trace. Answered is 0 if there is no answer yet.
 	Sent, Answered time.Duration
 	Link           LinkWait
+	Disk           DiskWait
+}
+
+// DiskWait is the part of a Call that was spent at the node's disk because another volume uses it, too.
+type DiskWait struct {
+	Took      time.Duration
+	Neighbour ids.Volume // the other volume with the most I/O in flight; zero if that was less than the volume's own
 }
 
 // LinkWait is the part of a Call that is known to have been spent waiting for the link to its node.
@@ -204,20 +211,20 @@ func (q *Request) RecordCall(node ids.Node, confirm bool, sent time.Duration) {
 // RecordResponse stores the time of a node's answer in the oldest unanswered Call that has this node and this value of
 // the parameter confirm.
 func (q *Request) RecordResponse(node ids.Node, confirm bool, now time.Duration) {
-	q.recordResponse(node, confirm, now, LinkWait{})
+	q.recordResponse(node, confirm, now, LinkWait{}, DiskWait{})
 }
 
-// RecordAnswer is like RecordResponse for a read or a write, and also stores its wait for the link.
-func (q *Request) RecordAnswer(node ids.Node, now time.Duration, link LinkWait) {
-	q.recordResponse(node, false, now, link)
+// RecordAnswer is like RecordResponse for a read or a write, and also stores its waits in shared queues.
+func (q *Request) RecordAnswer(node ids.Node, now time.Duration, link LinkWait, disk DiskWait) {
+	q.recordResponse(node, false, now, link, disk)
 }
 
-func (q *Request) recordResponse(node ids.Node, confirm bool, now time.Duration, link LinkWait) {
+func (q *Request) recordResponse(node ids.Node, confirm bool, now time.Duration, link LinkWait, disk DiskWait) {
 	q.trace.mu.Lock()
 	defer q.trace.mu.Unlock()
 	for i := range q.rec.Calls {
 		if c := &q.rec.Calls[i]; c.Node == node && c.Confirm == confirm && c.Answered == 0 {
-			c.Answered, c.Link = now, link
+			c.Answered, c.Link, c.Disk = now, link, disk
 			return
 		}
 	}

@@ -95,7 +95,8 @@ func (l *lane) adaptLimit(took time.Duration) {
 func (q *Queue) admit(l *lane) {
 	limit := l.maxLimit
 	if q.hadHostsWithin(hostsIdleAfter) {
-		limit = min(max(l.limit, int(q.hosts.Load())/hostsPerJob), l.maxLimit)
+		atDisk := int(q.hosts.Load() - q.turns.waiters.Load())
+		limit = min(max(l.limit, atDisk/hostsPerJob), l.maxLimit)
 	}
 	for l.running < limit && l.waiting.Len() > 0 {
 		l.running++

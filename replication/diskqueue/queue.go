@@ -35,6 +35,7 @@ type Queue struct {
 	hosts    atomic.Int64 // how many commands of hosts are under way
 	lastHost atomic.Int64 // when the last of them came; 0 if none has
 	lanes    [peer.NumClasses]lane
+	turns    turns
 
 	mu     sync.Mutex // guards kernel; held by Stalled
 	kernel kernelCounter
@@ -43,7 +44,8 @@ type Queue struct {
 // New returns the Queue of a disk. The function written returns how many writes the kernel has completed on the disk,
 // for all processes, or 0 if that is unknown. This function must not wait for the disk, and may be nil.
 func New(written func() uint64) *Queue {
-	q := &Queue{began: time.Now(), kernel: kernelCounter{read: written}}
+	q := &Queue{began: time.Now(), kernel: kernelCounter{read: written},
+		turns: turns{flows: map[flowKey]*flow{}, limit: loadLimit{bytes: firstLimit}}}
 	for c := range q.lanes {
 		q.lanes[c].maxLimit, q.lanes[c].limit = maxConcurrency(peer.Class(c)), minConcurrency
 	}

@@ -22,7 +22,7 @@ const (
 
 // writeLatency is what the mirror has measured of a member's writes in the present window of time
 // (Tunables.SlowWindow). A member is charged only with the time that its writes did not spend in shared queues
-// (peer.LinkWait). But it is compared with the whole time of the others, because hosts wait for that anyway.
+// (peer.Response.SharedWait). But it is compared with the whole time of the others, because hosts wait for that anyway.
 type writeLatency struct {
 	n      int           // writes
 	sum    time.Duration // the time that all of them took
@@ -87,8 +87,8 @@ func (c *Core) recordWriteLatency(k *call) {
 	s := &c.slots[i].latency
 	s.n++
 	s.sum += took
-	s.shared += min(k.Link.Total(), took)
-	if took-k.Link.Total() >= c.t.Slow {
+	s.shared += min(k.SharedWait(), took)
+	if took-k.SharedWait() >= c.t.Slow {
 		s.late++
 	}
 	if k.BehindReads {

@@ -273,7 +273,11 @@ func (c *Core) issuePart(q *request) {
 		limit = c.p.Volume.Size
 	}
 	off := q.off + q.issued
-	n := q.skipKept(min(q.len-q.issued, limit-off%limit))
+	n := min(q.len-q.issued, limit-off%limit)
+	if q.discard.copies > 0 {
+		n = min(n, copyingStep-off%copyingStep)
+	}
+	n = q.skipKept(n)
 	if n == 0 {
 		return
 	}

@@ -15,8 +15,9 @@ const (
 	// maxDiscardCopies is for how many bytes of copy-on-write discards may be under way before another one has to wait.
 	// The members' answers do not include what other discards are about to take.
 	maxDiscardCopies = 4 << 20
-	// maxCopyingParts replaces maxParts for a discard that needs copies. A part takes space until it is done.
-	maxCopyingParts = 2
+	// copyingStep is the longest part of a discard that needs copies, so that other volumes get their turns at the
+	// disks. It is the unit that a pool can free. maxCopyingParts replaces maxParts: a part takes space until it is done.
+	copyingStep, maxCopyingParts = 1 << 20, 8
 	// maxCopyDeferral is how long a share's discards copy nothing while a replica is away. After that, the space that
 	// the deleted data holds on the members matters more.
 	maxCopyDeferral = 24 * time.Hour

@@ -14,7 +14,7 @@ const (
 	// client data that is buffered for that replica (joinerLag.window) shrinks.
 	joinLag = 250 * time.Millisecond
 	// A resync is aborted if, during a period of joinStall, each write has taken the joiner at least joinLate, and far
-	// longer than it took a member. The joiner's wait in shared queues (peer.LinkWait) does not count for that.
+	// longer than it took a member. The joiner's wait in shared queues does not count for that.
 	joinLate, joinStall = 2 * time.Second, 5 * time.Second
 )
 
@@ -62,7 +62,7 @@ func (c *Core) timeJoiner(k *call) bool {
 	}
 	n := int64(len(k.Data))
 	rs.lag.noteWrite(took, n, c.joinBytes+n)
-	if !rs.lag.charge(c.now, took-k.Link.Total()) || c.prop.active && c.prop.add {
+	if !rs.lag.charge(c.now, took-k.SharedWait()) || c.prop.active && c.prop.add {
 		return false
 	}
 	c.report(Notice{Code: MemberSlow, Node: rs.node, Err: ErrSlow})

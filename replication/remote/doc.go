@@ -153,6 +153,9 @@
 // replica's flags says that its InSyncRecord comes last: the number of pools (4), and the id of each (16). Bit 3
 // says that the logical block size is 512, and bit 4 that it is 4096. Older releases ignore both.
 //
+// A Write or a Zero that has waited at a shared disk (peer.DiskWait) has sense data with its status GOOD: 7Fh, 0, the
+// wait in nanoseconds (8), and the id of the neighbour or 0 (16). Older releases ignore it.
+//
 // # Compressed data
 //
 // Compressed data has the length of an S2 block (4), the XXH3 of the plain data (8), the block, and zeros up to a

@@ -414,6 +414,7 @@ func onLocalDone(c *peer.Call) {
 		t.respond(appendSums(nil, c.Checksums))
 		return
 	}
+	t.Sense = encodeDiskWait(&t.sense, c.Disk)
 	t.Done(t)
 }
 

@@ -5,10 +5,42 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/diskqueue"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
 // This file connects pools to the queues of their disks (replication/diskqueue/DESIGN.md).
+
+// takeTurn dispatches a command when its volume may use the disk. If the session ends while the command waits, it fails
+// at once, so a fence never waits for it.
+func (j job) takeTurn() {
+	copies := j.c.Kind == peer.Zero && !j.c.KeepReserve && !j.c.Repair && j.r != nil && !j.r.isOldSaved(j.c)
+
+	demand, takesTurns := diskqueue.DemandOf(&j.c.Command, copies)
+	if takesTurns {
+		var hasTurn bool
+		j.turn, hasTurn = j.p.queue.TryTurn(demand, j.began)
+		if !hasTurn {
+			j.queueForTurn(demand)
+			return
+		}
+	}
+
+	j.dispatch()
+}
+
+// queueForTurn is a function of its own, so that only a job that waits is moved to the heap.
+func (j job) queueForTurn(demand diskqueue.Demand) {
+	j.p.queue.QueueForTurn(j.s.ctx, demand, func(turn diskqueue.Turn) {
+		if turn == (diskqueue.Turn{}) {
+			j.end(j.s.Err())
+			return
+		}
+
+		j.turn = turn
+		j.dispatch()
+	})
+}
 
 // runPaced runs a background job when the disk's queue admits it (diskqueue.Queue.AwaitTurn). If the session ends while
 // the job waits, its command fails at once, so a fence never waits for queued jobs.

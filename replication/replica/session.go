@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/diskqueue"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 )
@@ -234,11 +235,16 @@ func (s *Session) Submit(c *peer.Call) {
 	s.count++
 	s.mu.Unlock()
 	j := job{s: s, c: c, p: p, r: r, began: p.queue.CommandArrived(&c.Command)}
-	switch class := c.Class(); {
+	j.takeTurn()
+}
+
+// dispatch passes a command that has its turn to whatever carries it out. It does not block.
+func (j job) dispatch() {
+	switch class := j.c.Class(); {
 	case class == peer.ClassProvision:
-		p.provisioner.run(j)
+		j.p.provisioner.run(j)
 	case class != peer.ClassPrompt:
-		p.work.work.Go(func() { j.runPaced(class) })
+		j.p.work.work.Go(func() { j.runPaced(class) })
 	case j.tryFastPath():
 	default:
 		j.toWorker(j.loop())
@@ -339,6 +345,7 @@ type job struct {
 	began time.Duration // when the command came, or got its turn, on the clock of the pool's queue
 	// endTurn is set for a paced command that waits for a batch. It gives the turn back to the pool's queue.
 	endTurn func()
+	turn    diskqueue.Turn // among the volumes of its disk
 	// overtaken is how many batches of its lane have begun while it waited there.
 	overtaken int
 }
@@ -373,6 +380,7 @@ func (j job) end(err error) {
 		j.endTurn()
 	}
 	j.p.queue.CommandEnded(&c.Command)
+	c.Disk = j.p.queue.EndTurn(j.turn)
 	if err == nil {
 		j.countIO()
 	}

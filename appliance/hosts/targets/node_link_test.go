@@ -43,6 +43,8 @@ type timedNode struct {
 	timers  map[*peer.Call]*time.Timer
 	written []byte // the data of the latest write to the volume quiet
 	content []byte // what reads return
+
+	diskWait peer.DiskWait // what all commands report
 }
 
 func (n *timedNode) Accepted() peer.Epoch                                   { return 0 }
@@ -73,7 +75,7 @@ func (n *timedNode) Submit(c *peer.Call) {
 	if c.Kind == peer.Write && c.Volume[0] == quiet {
 		n.written = append(n.written[:0], c.Data...)
 	}
-	n.running[c] = time.Now()
+	n.running[c], c.Disk = time.Now(), n.diskWait
 	n.timers[c] = time.AfterFunc(max(n.latency[c.Volume[0]], ms), func() {
 		n.mu.Lock()
 		delete(n.running, c)

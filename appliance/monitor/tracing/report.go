@@ -25,6 +25,8 @@ var kinds = map[iotrace.Kind]string{iotrace.Read: "read", iotrace.Write: "write"
 type Names struct {
 	Self ids.Node                     // the node that serves the volume
 	Of   func(ids.Node) (name string) // returns the name of a node
+	// Volume returns the name of a volume, or "" if it does not exist any more.
+	Volume func(ids.Volume) (name string)
 }
 
 // Report turns the raw result of a trace into latency statistics and a summary for the API. The caller must fill in the
@@ -60,7 +62,8 @@ func Report(r iotrace.Result, n Names) api.Trace {
 	for _, q := range waiting[:min(len(waiting), mostWaiting)] {
 		out.Waiting = append(out.Waiting, n.describeRequest(q))
 	}
-	out.Summary = append(n.summary(groups, waiting, paths), n.losses(paths)...)
+	out.Summary = append(n.summary(groups, waiting, paths), n.neighbours(r.Records)...)
+	out.Summary = append(out.Summary, n.losses(paths)...)
 	return out
 }
 

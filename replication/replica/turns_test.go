@@ -1,0 +1,152 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/peer"
+)
+
+func slowSpeed() diskSpeed { return diskSpeed{rate: 20e6} }
+
+// besideFlood returns the latency of a small write beside writes of 1 MiB to another volume. It also returns the rate
+// of those, relative to their rate without the small ones.
+func besideFlood(t *testing.T, speed diskSpeed, depth int) (latency time.Duration, rate float64) {
+	onTurnsSite(t, 1, func(t *testing.T, s *turnsSite) {
+		db, _ := s.volume(s.nodes[0])
+		copying, _ := s.volume(s.nodes[0])
+		time.Sleep(6 * time.Second)
+
+		s.setSpeed(speed)
+		written, lasts := s.flood(copying, depth, 1<<20), time.Duration(600e6*int64(time.Second)/speed.rate)
+		time.Sleep(lasts / 4)
+
+		before := written.Load()
+		time.Sleep(lasts)
+		alone := written.Load() - before
+
+		s.smallWrites(db, lasts/2)
+		before, began := written.Load(), time.Now()
+		latency = s.smallWrites(db, lasts)
+		rate = float64(written.Load()-before) / float64(alone) * lasts.Seconds() / time.Since(began).Seconds()
+	})
+
+	return latency, rate
+}
+
+func TestDepthOfANeighboursQueueHardlyDelaysASmallWrite(t *testing.T) {
+	// The small writes' own flushes take a part of the disk from the large ones.
+	for name, c := range map[string]struct {
+		speed        diskSpeed
+		factor, rate float64
+	}{
+		"slow":         {slowSpeed(), 3, 0.85},
+		"hard disk":    {diskSpeed{150e6, 15 * time.Millisecond}, 4, 0.55},
+		"consumer SSD": {diskSpeed{500e6, 5 * time.Millisecond}, 4, 0.55},
+	} {
+		t.Run(name, func(t *testing.T) {
+			shallow, _ := besideFlood(t, c.speed, 1)
+			deep, rate := besideFlood(t, c.speed, 32)
+			t.Logf("beside one: %v; beside 32: %v, which keep %.2f of their rate", shallow, deep, rate)
+
+			if float64(deep) > c.factor*float64(shallow) {
+				t.Errorf("a small write took %v beside 32 large ones, want at most %v times %v", deep, c.factor, shallow)
+			}
+			if rate < c.rate {
+				t.Errorf("the large writes have %.2f of their rate, want at least %.2f", rate, c.rate)
+			}
+		})
+	}
+}
+
+func TestNeighbourOnOneDiskRemovesNoMemberButAFailingDiskDoes(t *testing.T) {
+	for name, c := range map[string]struct {
+		speed     diskSpeed
+		isRemoved bool
+	}{
+		"working":      {slowSpeed(), false},
+		"hanging":      {diskSpeed{rate: 20e6, flush: time.Minute}, true},
+		"crawling":     {diskSpeed{rate: 1e6}, true},
+		"slow flushes": {diskSpeed{rate: 200e6, flush: 700 * time.Millisecond}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onTurnsSite(t, 2, func(t *testing.T, s *turnsSite) {
+				shared := s.nodes[1]
+				db, _ := s.volume(s.nodes...)
+				busy, _ := s.volume(s.nodes...)
+				neighbour, _ := s.volume(shared)
+
+				s.setSpeed(slowSpeed())
+				s.flood(neighbour, 32, 1<<20)
+				s.flood(busy, 32, 256<<10)
+				s.smallWrites(db, 5*time.Second)
+
+				shared.disk.speed.Store(&c.speed)
+				s.guests.Go(func() { s.smallWrites(db, 2*time.Minute) })
+				for i := 0; i < 40 && len(s.removals()) == 0; i++ {
+					time.Sleep(time.Second)
+				}
+
+				var want []ids.Node
+				if c.isRemoved {
+					want = append(want, shared.place.Node)
+				}
+				if got := s.removals(); !slices.Equal(got, want) {
+					t.Errorf("the mirrors remove %v, want %v", got, want)
+				}
+			})
+		})
+	}
+}
+
+func TestCopyDoesNotStarveAndWriteNamesItsNeighbour(t *testing.T) {
+	onTurnsSite(t, 1, func(t *testing.T, s *turnsSite) {
+		n := s.nodes[0]
+		_, db := s.volume(n)
+		copying, neighbour := s.volume(n)
+
+		s.setSpeed(slowSpeed())
+		s.flood(copying, 32, 1<<20)
+		for range 50 {
+			must(t, n.session, write(db, 0, filled(4096, 2), 1))
+		}
+
+		if got := must(t, n.session, write(db, 0, filled(4096, 2), 1)).Disk; got.Neighbour != neighbour {
+			t.Errorf("the write has waited %v for %v, want the volume %v", got.Took, got.Neighbour, neighbour)
+		}
+
+		chunk, began := write(db, 0, filled(256<<10, 2), 1), time.Now()
+		chunk.KeepReserve = true
+		must(t, n.session, chunk)
+		if took := time.Since(began); took > 500*time.Millisecond {
+			t.Errorf("a chunk of a resync took %v, want it to pass the neighbour's queue of 1.6 s", took)
+		}
+	})
+}
+
+func TestEndOfSessionCancelsTheCommandsThatWaitForTheirTurn(t *testing.T) {
+	onTurnsSite(t, 1, func(t *testing.T, s *turnsSite) {
+		n := s.nodes[0]
+		s.volume(n)
+		_, v := s.volume(n)
+
+		s.setSpeed(slowSpeed())
+		ended := make(chan error, 32)
+		for i := range int64(32) {
+			n.session.Submit(&peer.Call{Command: write(v, i<<20, filled(1<<20, 2), 1),
+				Done: func(c *peer.Call) { ended <- c.Err }})
+		}
+
+		synctest.Wait()
+		n.session.Close()
+		synctest.Wait()
+
+		if len(ended) < 16 || !errors.Is(<-ended, peer.ErrLost) {
+			t.Errorf("%d of 32 writes have ended at once, want most of them to end with ErrLost", len(ended))
+		}
+	})
+}

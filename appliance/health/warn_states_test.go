@@ -561,6 +561,15 @@ func clusterStates() []troubled {
 				s.State.Volumes[v.ID] = v
 			}
 		}},
+		{"restored volumes whose former cluster may run, one of them from a removed repository", func(s *site) {
+			s.State.Repositories = map[ids.ID]catalog.Repository{{1}: {ID: ids.ID{1}, Unique: "u", ReadOnly: true,
+				RepositorySettings: catalog.RepositorySettings{Name: "offsite"}}}
+			for i, repository := range []string{"u", "removed"} {
+				v := s.State.Volumes[s.volume(fmt.Sprint("vm", i+1), InSync, InSync).ID]
+				v.Withheld = &catalog.WithheldAccess{Repository: repository}
+				s.State.Volumes[v.ID] = v
+			}
+		}},
 		{"two releases", func(s *site) { s.node(1).Release, s.node(2).Release = "1.1.0", "1.2.0+ab" }},
 		{"an upgrade", func(s *site) { s.State.Upgraded = catalog.Version - 1 }},
 		{"a failed update", func(s *site) {

@@ -25,7 +25,7 @@ func Warnings(f Facts) []warning.Warning {
 		poolWarnings, poolsOverwritten, draining, replicaWarnings, classesLacking, volumeWarnings,
 		volumeDataWarnings, scrubsOverdue, importsStalled, clusterWarnings, maintenanceOverdue, applianceFaults,
 		volumesBackedUp, formerNodes, connectorFaults, corruptionWarnings, poolsNeedingRepairs, credentialsExpiring,
-		lastCopiesAtStake, roomsShared, roomsUnset,
+		lastCopiesAtStake, roomsShared, roomsUnset, volumesWithheld,
 	))
 
 	all = slices.DeleteFunc(all, f.isExpected)

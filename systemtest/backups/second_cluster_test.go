@@ -95,7 +95,12 @@ func TestRealRestoreOpensNoExportBeforeTheConfirmation(t *testing.T) {
 		s.Refuses("repository set nas --former-cluster-off", "lun export --everybody --yes "+name)
 	}
 
+	s.warns("volume-withheld")
 	s.Run("repository set nas --former-cluster-off")
+	if status := s.idle(); testsite.HasAlert(status, "volume-withheld") {
+		t.Errorf("expected the confirmation to end the warning, got %q", status.Warnings)
+	}
+
 	s.equal("erp", s.login("erp", initiator.DiskConfig{}), p.erp.want)
 	s.Run("lun export --everybody --yes web")
 }

@@ -77,8 +77,10 @@ func writeRestoreSteps(write func(string, ...any), a address.Address, r catalog.
 	write("It ends with notes that say what is left to do. Follow them.\n")
 	write("For Proxmox, add the storage with its old prefix. Then this command on a host")
 	write("brings the guests back: pmsapp-guests restore --all --start")
-	write("To have them run at once, from their backups, type this on the host BEFORE")
-	write("the second command above: pmsapp-guests restore --all --live --no-wait\n")
+	write("To have them run at once, from their backups, do this BEFORE the second")
+	write("command above. If this cluster is off for good, confirm that on a new node:")
+	write("pmsapp repository set %s --former-cluster-off", r.Name)
+	write("Then type this on the host: pmsapp-guests restore --all --live --no-wait\n")
 	write("One damaged guest goes back with: pmsapp-guests restore NUMBER --replace\n")
 	if r.LockDays > 0 {
 		write("If somebody has damaged the bucket in the last %d days, give the first command", r.LockDays)

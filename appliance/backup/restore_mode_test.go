@@ -33,3 +33,17 @@ func TestEncryptedSiteIsUnsafeOnUnencryptedDisks(t *testing.T) {
 		}
 	}
 }
+
+func TestUnfinishedUpgradeRefusesOnlyVolumesThatWouldBeWithheld(t *testing.T) {
+	st, run := catalog.Empty(), site.Run{Origin: site.Origin{IsForeign: true}}
+	st.Upgraded = catalog.RestoreModesSince - 1
+
+	for _, needsMode := range []bool{true, false} {
+		plan := site.Outcome{FillsVolumes: true, NeedsMode: needsMode}
+
+		err := refuseSiteRestore(t.Context(), st, run, api.SiteRestore{}, plan)
+		if (err != nil) != needsMode {
+			t.Errorf("expected a refusal to be %t, got %v", needsMode, err)
+		}
+	}
+}

@@ -81,11 +81,13 @@ func (c *Calls) RestoreSite(ctx context.Context, request, name string, w api.Res
 	out.NeedsChoice = w.Run == "" && (out.TogetherRun != "" || !found.hasConsistent) && done.FillsVolumes
 
 	if !w.DryRun {
-		if err := c.refuseSiteRestore(ctx, restore.run, out, done, options); err != nil {
-			return api.SiteRestore{}, err
+		if !options.IsContinued {
+			err = refuseSiteRestore(ctx, c.state(), restore.run, out, done)
 		}
-
-		if err := c.storeMode(ctx, request, choice); err != nil {
+		if err == nil {
+			err = c.storeMode(ctx, request, choice)
+		}
+		if err != nil {
 			return api.SiteRestore{}, err
 		}
 
@@ -135,9 +137,9 @@ func (c *Calls) optionsFor(ctx context.Context, request string, r catalog.Reposi
 }
 
 // refuseSiteRestore returns why a planned restore must not begin, or nil.
-func (c *Calls) refuseSiteRestore(ctx context.Context, run site.Run, out api.SiteRestore, plan site.Outcome,
-	options site.Options) error {
-	if options.IsContinued || !plan.FillsVolumes {
+func refuseSiteRestore(ctx context.Context, st *catalog.State, run site.Run, out api.SiteRestore,
+	plan site.Outcome) error {
+	if !plan.FillsVolumes {
 		return nil
 	}
 
@@ -145,13 +147,14 @@ func (c *Calls) refuseSiteRestore(ctx context.Context, run site.Run, out api.Sit
 		return err
 	}
 
-	if run.IsForeign {
-		if err := mayKeepForeignID(c.state()); err != nil {
+	// Volumes that get new ids, and restores that are only tried again, need no finished upgrade.
+	if plan.NeedsMode {
+		if err := mayKeepForeignID(st); err != nil {
 			return err
 		}
 	}
 
-	return refuseUnencrypted(ctx, c.state(), run.Origin, run.Site)
+	return refuseUnencrypted(ctx, st, run.Origin, run.Site)
 }
 
 // beginSiteRestore records what an admin has ordered, and carries out the first steps. The caller holds c.sites.steps.

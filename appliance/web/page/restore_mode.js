@@ -2,6 +2,8 @@
 // The question that precedes a restore from the backups of another cluster: is that cluster off, or is this a trial?
 import { h } from './dom.js'
 import { path } from './api.js'
+import { want } from './store.js'
+import { may } from './roles.js'
 import { shell } from './format.js'
 import { form } from './form.js'
 import { note } from './guide.js'
@@ -37,11 +39,15 @@ export const restoreModeForm = repository => h('div', { 'data-key': 'mode' },
   }))
 
 /**
- * restoreModeQuestion returns that form if a backup is another cluster's, and nobody has chosen the mode yet.
+ * restoreModeQuestion returns that form if a backup is another cluster's, and nobody has chosen the mode yet. It is
+ * left out if the answer would be refused, because a restore under a new name needs no mode.
  * @type {(s: Status, b: Backup) => any}
  */
 export function restoreModeQuestion(s, b) {
   const r = repositoriesOf(s).find(x => x.name === b.repository)
+  if (!b.other_cluster || !r || r.restore_mode) return false
 
-  return b.other_cluster && r && !r.restore_mode && restoreModeForm(r.name)
+  const isUpgrading = want('/v1/cluster/upgrade', 60_000)?.finished === false
+
+  return !isUpgrading && may(`POST ${path('repositories', r.name)}`) && restoreModeForm(r.name)
 }

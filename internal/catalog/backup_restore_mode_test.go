@@ -52,6 +52,28 @@ func TestNoHostGetsAForeignIDBeforeTheConfirmation(t *testing.T) {
 	expectOpen(3)
 }
 
+func TestStandbyGetsAForeignIDOnlyAfterTheConfirmation(t *testing.T) {
+	m, _, like, j := withRepository(t)
+	backup := m.backUp("b", like.ID)
+	m.do(FinishUpgrade{To: Version})
+
+	v, job := m.restoring(like, "restored", false, RestoreState{Backup: backup, HasForeignID: true})
+	expectCovered := func(want bool, when string) {
+		t.Helper()
+		invitation := Invitation{Volumes: []string{"*"}}
+		if got := invitation.Covers(m.s.Volumes[v.ID]); got != want {
+			t.Errorf("%s: expected the volume to be paired: %t, got %t", when, want, got)
+		}
+	}
+	expectCovered(false, "during the restore")
+
+	m.do(RestoreDone{RestoreJob: job})
+	expectCovered(false, "while it is withheld")
+
+	m.do(SetRestoreMode{j.Repository, RestoreReal})
+	expectCovered(true, "after the confirmation")
+}
+
 func TestRepeatedSiteRestoreKeepsItsStepsOnlyWhileItRuns(t *testing.T) {
 	m, _, _, j := withRepository(t)
 	m.do(FinishUpgrade{To: Version})

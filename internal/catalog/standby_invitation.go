@@ -119,6 +119,12 @@ func (g *Invitation) Covers(v Volume) bool {
 	if slices.Contains(g.Excluded, v.ID) {
 		return false
 	}
+
+	// A promoted standby could offer such a volume while the cluster from whose backup it comes still runs.
+	if v.Withheld != nil || (v.Restoring != nil && v.Restoring.HasForeignID) {
+		return false
+	}
+
 	if v.NeedsNoBackup() {
 		return v.Standby == nil &&
 			slices.ContainsFunc(g.Volumes, func(p string) bool { return strings.EqualFold(p, v.Name) })

@@ -228,6 +228,14 @@ func (x *path) load(k kind) *load {
 	return l
 }
 
+// scatteredOffset returns a random offset that is adjacent to no other one. In a small volume, random writes would form
+// streams, for which a replica works in the background only if its disk is slow.
+func (l *load) scatteredOffset() int64 {
+	stride := 2 * int64(l.k.bytes)
+
+	return l.rnd.Int64N(l.x.size/stride) * stride
+}
+
 // run executes n commands.
 func (l *load) run(t testing.TB, n int) {
 	for range n {
@@ -279,6 +287,7 @@ func TestAllocations(t *testing.T) {
 		x.fill(t)
 		for _, k := range kinds() {
 			l := x.load(k)
+			l.next = l.scatteredOffset
 			n, most := 2000, 0.25
 			if k.bytes > 4096 { // More timers fire for each of these slower commands.
 				n, most = 400, 0.5

@@ -120,16 +120,25 @@ type Window struct {
 	IsOverwrite bool  // a recent window of the stream had no holes
 }
 
-// TakeDue appends the windows that are due to a list. They count as prepared from now on.
+// TakeDue appends windows that are due to a list. They count as prepared from now on. Together they have at most
+// MaxWindow bytes, because fences and snapshots wait for them. The others stay due.
 func (d *Detector) TakeDue(list []Window) []Window {
-	for ; d.due != 0; d.due &= d.due - 1 {
+	for total := int64(0); d.due != 0; d.due &= d.due - 1 {
 		s := &d.streams[bits.TrailingZeros64(d.due)]
 
-		if next, isDue := s.nextWindow(d.grain); isDue {
-			s.prepared = next.End()
-			list = append(list, Window{Extent: next, Write: (s.end - s.start) / s.writes, Burst: s.burst(),
-				IsFlushed: s.isFlushed, IsOverwrite: s.end < s.dataUntil})
+		next, isDue := s.nextWindow(d.grain)
+		if !isDue {
+			continue
 		}
+
+		total += next.Len
+		if total > MaxWindow {
+			break
+		}
+
+		s.prepared = next.End()
+		list = append(list, Window{Extent: next, Write: (s.end - s.start) / s.writes, Burst: s.burst(),
+			IsFlushed: s.isFlushed, IsOverwrite: s.end < s.dataUntil})
 	}
 
 	return list

@@ -152,6 +152,35 @@ func TestOverwriteIsSearchedForHolesOnlyNowAndThen(t *testing.T) {
 	}
 }
 
+func TestWindowsOfManyStreamsAreTakenInShortRounds(t *testing.T) {
+	const streams, size = 40, 1 << 20
+
+	g := newGuest()
+	for off := int64(0); off < 16*size; off += size {
+		for s := range int64(streams) {
+			g.Note(s*apart+off, size, true)
+		}
+		g.EndBatch()
+	}
+
+	windows := 0
+	for round := 0; round < streams && g.EndBatch(); round++ {
+		total := int64(0)
+		for _, w := range g.TakeDue(nil) {
+			total += w.Len
+			windows++
+		}
+
+		if total > MaxWindow {
+			t.Fatalf("got a round of %d bytes, want at most %d", total, MaxWindow)
+		}
+	}
+
+	if windows != streams {
+		t.Errorf("got %d windows, want one for each of %d streams", windows, streams)
+	}
+}
+
 func TestDetectorAllocatesNothing(t *testing.T) {
 	g, list, off := newGuest(), make([]Window, 0, maxStreams), int64(0)
 

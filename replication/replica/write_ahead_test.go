@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
+	"github.com/pmsapp/pmsapp/replication/replica/groupcommit"
 	"github.com/pmsapp/pmsapp/replication/undo"
 )
 
@@ -252,6 +254,42 @@ func TestSnapshotPointWaitsForAWindow(t *testing.T) {
 	}
 }
 
+func TestOverwritingStreamOnASlowDiskHardlyAllocatesMemory(t *testing.T) {
+	const size, length = 16 << 20, 16 << 10
+
+	p := newProved(t)
+	content := random(1 << 20)
+	for off := int64(0); off < size; off += int64(len(content)) {
+		p.write(off, content)
+	}
+
+	pool := p.node.pools[0]
+	pool.window = groupcommit.NewWindow(func(time.Duration) {})
+	for !pool.window.IsSlow() {
+		pool.window.NoteFlush(groupcommit.SlowFlush)
+	}
+
+	r, data := pool.find(p.spec.Volume), block.Get(length)
+	defer block.Put(data)
+
+	allocationsPerWrite := func(wantsZeros bool) float64 {
+		release := r.lockExclusive()
+		r.journalsAllocations = wantsZeros
+		release()
+
+		return testing.AllocsPerRun(1, func() {
+			for off := int64(0); off < size; off += length {
+				must(t, p.s, write(p.spec.Volume, off, data, 100))
+			}
+		}) / (size / length)
+	}
+
+	without, with := allocationsPerWrite(false), allocationsPerWrite(true)
+	if with-without > 0.5 {
+		t.Errorf("windows add %.2f allocations to each write, want at most 0.5", with-without)
+	}
+}
+
 func TestStreamBeginsAnewAfterASnapshot(t *testing.T) {
 	inStreamSite(t, true, func(x *streamSite) {
 		x.stream(0, streamEnd)
@@ -281,6 +319,60 @@ func TestCloneAllocatesAheadOnlyTheHolesOfItsSource(t *testing.T) {
 		x.expectDiff(point, between(0, inSource), between(inSource+undo.Chunk, windowEnd))
 		x.good(streamEnd, old[streamEnd:])
 		x.had(point, 0, old)
+	})
+}
+
+func TestCloneDoesNotAllocateAheadWhatADeadWriteHasLeft(t *testing.T) {
+	const left = streamEnd + peer.CloneChunk
+
+	for name, leave := range map[string]func(*replica) error{
+		"bytes": func(r *replica) error { return r.data.WriteAt(filled(sumBlock, 9), left) },
+		"a checksum": func(r *replica) error {
+			r.sums.Put(left/sumBlock, filled(sumBlock, 9))
+			return nil
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inStreamSite(t, true, func(x *streamSite) {
+				x.withSnapshots = x.clone(x.cut())
+				noErr(x.t, leave(x.replica()))
+
+				x.stream(0, streamEnd)
+
+				x.ranges(peer.Command{Kind: peer.AllocatedExtents}, between(0, left),
+					between(left+peer.CloneChunk, windowEnd))
+				x.good(streamEnd, make([]byte, windowEnd-streamEnd))
+			})
+		})
+	}
+}
+
+// A window saves old bytes while it leads the commit of allocation bits. If a repair kept the undo logs from reading
+// while it waits for that commit, this test would hang.
+func TestRepairOfACloneDoesNotDeadlockWithAWindow(t *testing.T) {
+	const repaired = windowEnd + peer.CloneChunk
+
+	inStreamSite(t, true, func(x *streamSite) {
+		x.withSnapshots = x.clone(x.cut())
+		point := x.cut()
+		x.stream(0, streamEnd-streamWrite)
+		release := x.holdWrite(func(path string, _ []byte, _ int64) bool {
+			return filepath.Base(path) == fileAllocation
+		})
+		x.stream(streamEnd-streamWrite, streamEnd)
+
+		repair := x.command(repaired, make([]byte, sumBlock))
+		repair.Repair = true
+		answer := begin(x.s, repair)
+		synctest.Wait()
+		if len(answer) > 0 {
+			x.t.Error("the repair was answered, want it to wait for the commit of the window")
+		}
+
+		release()
+		noErr(x.t, <-answer)
+		x.expectDiff(point, between(0, windowEnd))
+		x.had(point, 0, make([]byte, streamVolume))
 	})
 }
 

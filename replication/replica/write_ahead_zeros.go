@@ -54,10 +54,15 @@ func (r *replica) writeZerosAhead(w stream.Window) error {
 		return nil
 	}
 
+	return r.fillHoles(candidates)
+}
+
+// fillHoles writes zeros to those parts of a sorted list that are still holes once they are claimed.
+func (r *replica) fillHoles(candidates []block.Extent) error {
 	claim := r.claimForZeros(candidates)
 	defer r.releaseZeroClaim(claim)
 
-	zeros := block.Get(int(min(w.Len, zeroStep)))
+	zeros := block.Get(int(min(block.TotalLen(candidates), zeroStep)))
 	defer block.Put(zeros)
 	clear(zeros)
 

@@ -103,6 +103,19 @@ func TestZerosAheadLeaveOutTheBlocksOfAWriteInProgress(t *testing.T) {
 	})
 }
 
+func TestZerosAheadLeaveOutAWriteThatHasEndedBeforeTheClaim(t *testing.T) {
+	inStreamSite(t, true, func(x *streamSite) {
+		r, content := x.replica(), random(sumBlock)
+		candidates := r.holesToFill(between(streamEnd, windowEnd))
+		x.write(inWindow, content)
+
+		noErr(x.t, r.fillHoles(candidates))
+
+		x.expectZeros(between(streamEnd, inWindow), between(inWindow+sumBlock, windowEnd))
+		x.good(inWindow, content)
+	})
+}
+
 func TestZerosAheadLeaveOutDataAndHolesThatMayHaveHadSome(t *testing.T) {
 	const data, lost, unverified = inWindow, inWindow + 4*sumBlock, inWindow + 8*sumBlock
 

@@ -2,6 +2,7 @@ package appliance
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/access/accounts"
@@ -35,7 +36,8 @@ func (n *node) connectMonitor() {
 
 	n.tasks = monitor.TaskList{State: n.cluster.State, Volumes: n.volumeTasks, Subjects: n.registry.Tasks,
 		Outcome: n.registry.Outcome, Leads: base.Leading(n.cluster), Propose: n.cluster.Propose,
-		AuditEntry: n.auditLog.Submission, Event: accounts.EventOf}
+		AuditEntry: n.auditLog.Submission, Event: accounts.EventOf, Settling: new(sync.Mutex),
+		IsCurrent: func(ctx context.Context) bool { return n.views.IsCurrent(ctx) }}
 }
 
 func (n *node) connectorCalls() connectors.Calls {

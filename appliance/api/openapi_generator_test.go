@@ -54,7 +54,25 @@ func (s *Server) openAPI() ([]byte, error) {
 		}
 		docs.describe(schema, types.TypeFromRef(schemas+name))
 	}
+	addTaskKeys(types.Map())
+
 	return json.Marshal(doc)
+}
+
+// addTaskKeys describes the keys that WithTasks adds to the answers of the calls that begin long work.
+func addTaskKeys(all map[string]*huma.Schema) {
+	for _, name := range []string{"BackupJob", "BackupList", "BackupRestore", "DiskEncryption", "Done", "Drained",
+		"Emptying", "Encryption", "Keys", "PairPlan", "PromotionPlan", "Rebalance", "RollbackResult", "Scrubbing",
+		"SiteRestore", "Volume"} {
+		if all[name].Properties == nil {
+			all[name].Properties = map[string]*huma.Schema{}
+		}
+
+		all[name].Properties["task"] = &huma.Schema{Type: huma.TypeString,
+			Description: "the id of the task that the call has begun, if it has begun one"}
+		all[name].Properties["tasks"] = &huma.Schema{Type: huma.TypeArray, Items: &huma.Schema{Type: huma.TypeString},
+			Description: "the ids of the tasks, if the call has begun several"}
+	}
 }
 
 var (

@@ -100,12 +100,8 @@ func (cmd upgradeCheckCmd) Run(e *env) error {
 			for _, text := range restartStops(r) {
 				fmt.Fprintln(w, text)
 			}
-			for _, v := range s.Volumes {
-				if v.Missing() > 0 && len(s.NodesWithRoom(v)) > 0 {
-					fmt.Fprintf(w, "Run pmsapp cluster wait before you restart it: %s is to have %d copies, and the "+
-						"next one is made soon.\n", v.Name, v.Wanted)
-					break
-				}
+			if lack := unlistedRebuild(s, nil); lack != "" {
+				fmt.Fprintf(w, "Run pmsapp cluster wait before you restart it: %s.\n", lack)
 			}
 		})
 	})

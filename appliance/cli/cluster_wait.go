@@ -77,20 +77,32 @@ func (a *waitAnswer) poll(ctx context.Context, c *api.Client) (waitsFor string, 
 	*a = waitAnswer{true, r.Cautions, slices.Concat([]string{"All nodes are online, and every replica is in sync."},
 		notes, notStarted(joined), withoutCopies(s), restartStops(r))}
 
-	return cmp.Or(refusal(r), describeStarting(joined, time.Now()), awaited), nil
+	return cmp.Or(refusal(r), describeStarting(joined, time.Now()), awaited, unlistedRebuild(s, tasks)), nil
+}
+
+// unlistedRebuild describes a rebuild that has a place, but no task. A leader with the previous release does not list
+// what it intends.
+func unlistedRebuild(s api.Status, tasks []api.Task) string {
+	for _, v := range s.Volumes {
+		isListed := func(t api.Task) bool { return t.Volume == v.Name && t.Kind == api.TaskResync }
+		if v.Missing() > 0 && len(s.NodesWithRoom(v)) > 0 && !slices.ContainsFunc(tasks, isListed) {
+			return fmt.Sprintf("%s is to have %d copies, and the next one is made soon, or by pmsapp volume replica "+
+				"add", v.Name, v.Wanted)
+		}
+	}
+
+	return ""
 }
 
 // placementWork describes a task that is going to make or move replicas. It returns a note for each that is held up.
 func placementWork(tasks []api.Task) (awaited string, notes []string) {
 	for _, t := range tasks {
-		empties := t.Kind == api.TaskDrain || t.Kind == api.TaskReplace
-
 		switch {
-		case !empties && t.Kind != api.TaskResync && t.Kind != api.TaskMove:
-		case t.Blocked || t.State == api.TaskFailed || (empties && t.State == api.TaskWaiting):
+		case !slices.Contains([]string{api.TaskResync, api.TaskMove, api.TaskDrain, api.TaskReplace}, t.Kind):
+		case t.Blocked || (t.Kind == api.TaskMove && t.State == api.TaskFailed):
 			notes = append(notes, "But the "+t.Title+" is held up: "+t.Why+".")
 		case awaited == "":
-			awaited = "the " + t.Title + " has not ended"
+			awaited = strings.TrimSuffix("the "+t.Title+" has not ended: "+t.Why, ": ")
 		}
 	}
 

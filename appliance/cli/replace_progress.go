@@ -76,7 +76,7 @@ func (e *env) replace(what drainTarget, once bool, call func() (api.Emptying, er
 		e.printProgress("This command waits until all is done. If you end it with Ctrl-C, " + goesOn + ".")
 	}
 
-	most := out.BytesLeft
+	most, hasConsent := out.BytesLeft, e.Yes || e.acceptedHarms != "" || len(e.Accept) > 0
 	_, err = e.await(watch{look: func(c *api.Client) (t api.Task, err error) {
 		step := out
 		if e.task() == "" || (what.pool == "" && e.isRemovedHere(what.node)) {
@@ -86,6 +86,13 @@ func (e *env) replace(what drainTarget, once bool, call func() (api.Emptying, er
 		} else {
 			t, err = c.Task(e.ctx, e.task(), api.TaskQuery{})
 			step = *cmp.Or(t.Emptying, &api.Emptying{})
+			step.Done = false // Only the task's result counts.
+
+			// The leader stores no consent, so only another call can apply it to what holds the work up now.
+			if hasConsent && !t.Ended && t.Why != "" {
+				step, err = call()
+				t.State = api.TaskRunning
+			}
 		}
 		if err != nil {
 			return t, err

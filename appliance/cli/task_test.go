@@ -71,7 +71,9 @@ func TestClusterWaitAwaitsOnlyCopiesThatCanGoOn(t *testing.T) {
 		{api.Task{Kind: api.TaskMove, State: api.TaskRunning}, true, false},
 		{api.Task{Kind: api.TaskMove, State: api.TaskFailed}, false, true},
 		{api.Task{Kind: api.TaskDrain, State: api.TaskRunning}, true, false},
-		{api.Task{Kind: api.TaskReplace, State: api.TaskWaiting}, false, true},
+		{api.Task{Kind: api.TaskReplace, State: api.TaskWaiting}, true, false},
+		{api.Task{Kind: api.TaskReplace, State: api.TaskFailed}, true, false},
+		{api.Task{Kind: api.TaskReplace, State: api.TaskWaiting, Blocked: true}, false, true},
 		{api.Task{Kind: api.TaskScrub, State: api.TaskRunning}, false, false},
 	} {
 		awaited, notes := placementWork([]api.Task{c.task})

@@ -37,7 +37,8 @@ func (l TaskList) await(ctx context.Context, in api.Input[api.TaskQuery, api.Non
 
 // find returns the task with an id or a key, if the caller may see it.
 func (l TaskList) find(ctx context.Context, id string) (task.Task, error) {
-	if !l.Leads() && !l.StandsIn() {
+	// A catalog that lags may not show yet that the work has begun.
+	if !l.Leads() && !(l.StandsIn() && l.IsCurrent(ctx)) {
 		return task.Task{}, api.Errorf(api.ErrNoLeader, "repeat the call in a few seconds", "the leader has changed")
 	}
 	if err := l.Settle(ctx); err != nil {

@@ -98,6 +98,12 @@ func (l TaskList) Settle(ctx context.Context) error {
 		return nil
 	}
 
+	ctx, cancel := context.WithTimeout(ctx, recordTimeout) // It includes the wait for the lock.
+	defer cancel()
+
+	l.Settling.Lock()
+	defer l.Settling.Unlock()
+
 	st := l.State()
 	judge := l.judge(st)
 

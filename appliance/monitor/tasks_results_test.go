@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -38,6 +39,7 @@ func newLeaderWithClone(upgraded int) *leaderWithClone {
 		Volumes:  func(*catalog.State) []Volume { return []Volume{{Volume: l.clone}} },
 		Subjects: func(*catalog.State) []task.Task { return nil },
 		Outcome:  func(*catalog.State, task.Ref) task.Task { return task.Task{} },
+		Settling: new(sync.Mutex),
 		Leads:    func() bool { return true },
 		Propose: func(_ context.Context, c catalog.Command) (_ catalog.Result, err error) {
 			l.st, err = l.st.After(c.Time, c.Body)
@@ -154,6 +156,56 @@ func TestPluginSeesOnlyTasksOfItsVolumes(t *testing.T) {
 	} {
 		if maySee(plugin, shown[0], shown[1]) != want || !maySee(api.Caller{Role: "read-only"}, shown[0], shown[1]) {
 			t.Errorf("expected %t for the plugin and true for a user, for %q", want, shown)
+		}
+	}
+}
+
+func TestChangedGoalIsNoSuccess(t *testing.T) {
+	a, b := catalog.Place{Node: ids.Node{1}}, catalog.Place{Node: ids.Node{2}}
+	on := func(wanted int, class string, places ...catalog.Place) catalog.Volume {
+		return catalog.Volume{ID: ids.Volume{1}, Wanted: wanted, Class: class, Replicas: places, InSync: places}
+	}
+	move, rebuild := task.OfNodeMove(ids.Volume{1}, b.Node, a.Node), task.OfRebuild(on(2, ""))
+
+	began := time.Unix(1000, 0)
+	scrubbed := on(1, "", a)
+	scrubbed.Scrub = &catalog.ScrubReport{Began: began.Add(time.Hour)}
+	scrubbed.Cursors.Scrub = &catalog.ScrubCursor{Report: catalog.ScrubReport{Began: began}}
+
+	for name, c := range map[string]struct {
+		key  string
+		now  catalog.Volume
+		want task.State
+	}{
+		"the replica has moved":         {move, on(1, "", b), api.TaskDone},
+		"the old replica stays":         {move, on(2, "", a, b), api.TaskCancelled},
+		"the replica is rebuilt":        {rebuild, on(2, "", a, b), api.TaskDone},
+		"the replica is missing":        {rebuild, on(2, "", a), task.Running},
+		"fewer replicas are wanted":     {rebuild, on(1, "", a), api.TaskCancelled},
+		"the class is taken back":       {task.OfClassMove(on(1, "ssd")), on(1, "", a), api.TaskCancelled},
+		"the earlier scrub looks later": {task.OfScrub(scrubbed.ID, began), scrubbed, task.Running},
+	} {
+		st := catalog.Empty()
+		st.Volumes = map[ids.Volume]catalog.Volume{c.now.ID: c.now}
+
+		if got := volumeOutcome(st, task.Ref{Key: c.key}); got.State != c.want {
+			t.Errorf("%s: expected %s, got %+v", name, c.want, got)
+		}
+	}
+}
+
+func TestFollowerAnswersForAnOlderLeaderOnlyIfItIsCurrent(t *testing.T) {
+	l := newLeaderWithClone(catalog.TaskResultsSince - 1)
+	l.st.Leader = ids.Node{1}
+	l.st.Nodes = map[ids.Node]catalog.Node{l.st.Leader: {Version: catalog.TaskResultsSince - 1}}
+	l.Leads = func() bool { return false }
+
+	for _, isCurrent := range []bool{true, false} {
+		l.IsCurrent = func(context.Context) bool { return isCurrent }
+
+		_, err := l.find(t.Context(), task.Key(api.TaskFlatten, l.clone.ID))
+		if (err == nil) != isCurrent {
+			t.Errorf("expected an answer to be given: %t, got the error %v", isCurrent, err)
 		}
 	}
 }

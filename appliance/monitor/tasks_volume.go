@@ -67,7 +67,7 @@ func (v Volume) resyncs(st *catalog.State) (out []task.Task) {
 		if catalog.HasNode(v.InSync, r.Node) || v.Leaves(r.Node) {
 			continue
 		}
-		t := v.task(api.TaskResync, task.OfNodeCopy(v.ID, r.Node))
+		t := v.task(api.TaskResync, task.OfNodeCopy(v.Volume, r.Node))
 		t.Node, t.Progress = st.NodeName(r.Node), task.Progress{Done: r.Done, Total: r.Total, Seconds: r.Seconds}
 		for _, l := range v.Leaving {
 			if l.For == r.Node {

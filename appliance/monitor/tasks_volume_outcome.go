@@ -3,6 +3,7 @@ package monitor
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -23,8 +24,12 @@ func volumeOutcome(st *catalog.State, ref task.Ref) (t task.Task) {
 	switch kind {
 	case api.TaskResync:
 		isAwaited := slices.ContainsFunc(v.Leaving, func(l catalog.LeavingReplica) bool { return l.For == node })
-		t = task.Of(stays && catalog.HasNode(v.InSync, node) && !isAwaited, stays)
-		if isAwaited {
+		from := ids.Node(ref.ID(2))
+		isWanted := stays && (!catalog.HasNode(v.Replicas, from) || v.Leaves(from))
+		hasLeft := !isAwaited && !catalog.HasNode(v.Replicas, from)
+
+		t = task.Of(stays && catalog.HasNode(v.InSync, node) && hasLeft, isWanted)
+		if isAwaited || !from.IsZero() {
 			kind = api.TaskMove
 		}
 	case api.TaskSnapshotCopy:
@@ -34,9 +39,13 @@ func volumeOutcome(st *catalog.State, ref task.Ref) (t task.Task) {
 		}
 		t = task.Of(stays && !slices.ContainsFunc(st.Snapshots[v.ID], isMissed), stays)
 	case task.Rebuild:
-		kind, t = api.TaskResync, task.Of(v.MissingReplicas() == 0 && len(v.InSync) == len(v.Replicas), true)
+		wanted, err := strconv.Atoi(ref.Part(1))
+		isWanted := err == nil && v.Wanted >= wanted
+		isWhole := len(v.InSync) >= wanted && len(v.InSync) == len(v.Replicas)
+		kind, t = api.TaskResync, task.Of(isWanted && isWhole, isWanted)
 	case task.ClassMove:
-		kind, t = api.TaskMove, task.Of(len(st.ReplicasOutsideClass(v)) == 0, true)
+		isWanted := ref.Key == task.OfClassMove(v)
+		kind, t = api.TaskMove, task.Of(isWanted && len(st.ReplicasOutsideClass(v)) == 0, isWanted)
 	case task.PoolMove:
 		kind, t = api.TaskMove, poolMoveOutcome(st, v, ids.Pool(ref.ID(strings.Count(ref.Key, ".")-1)))
 	case api.TaskFlatten:
@@ -89,6 +98,9 @@ func scrubOutcome(v catalog.Volume, key string) task.Task {
 
 	report, cursor := v.Scrub, v.Cursors.Scrub
 	isRead := report != nil && !report.Began.Before(began)
+	if isRead && !report.Began.Equal(began) && cursor != nil && cursor.Report.Began.Equal(began) {
+		return task.Continues() // The report is an earlier one, from a leader whose clock was ahead.
+	}
 	if isRead && report.Unreadable > 0 {
 		return task.Fails("no replica can read " + humanize.Bytes(report.Unreadable))
 	}

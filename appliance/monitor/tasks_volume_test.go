@@ -32,8 +32,8 @@ func TestTasks(t *testing.T) {
 		{Place: v.Replicas[2], State: health.ResyncFailed, Error: "the pool is full", Seconds: -1},
 		{Place: v.Replicas[3]}}
 	resync := "resync." + shown.ID + "."
-	moving := api.Task{ID: resync + n[1].String(), Kind: "move", Volume: "vm1", Node: "b", From: "a", State: "running",
-		Done: 1, Total: 2, Seconds: 3}
+	moving := api.Task{ID: resync + n[1].String() + "." + n[0].String(),
+		Kind: "move", Volume: "vm1", Node: "b", From: "a", State: "running", Done: 1, Total: 2, Seconds: 3}
 	failed := api.Task{ID: resync + n[2].String(), Kind: "resync", Volume: "vm1", Node: "c", State: "failed",
 		Why: "the pool is full", Seconds: -1}
 	scrub := api.Task{ID: task.OfScrub(v.ID, shown.Scrub.Began), Kind: "scrub", Volume: "vm1", State: "running",

@@ -10,7 +10,9 @@ import (
 
 func (m *Manager) registerTasks(r *subject.Registry) {
 	r.AddTasks(Tasks)
-	r.AddOutcome(api.TaskRekey, task.EndsOnlyDone)
+	r.AddOutcome(api.TaskRekey, func(st *catalog.State, _ task.Ref) task.Task {
+		return task.Of(st.Keys.Change == nil, true) // Nothing can stop a change.
+	})
 }
 
 // Tasks is the task.Source for a change of the nodes' keys.

@@ -176,7 +176,7 @@ func (m *Manager) beginMove(ctx context.Context, move placement.Move) (err error
 			From: move.From.Pool, To: move.To.Pool, Why: catalog.WhyAsked, Limits: m.LimitsNow(ctx, false)}})
 	}
 
-	api.NoteTask(ctx, task.OfNodeCopy(move.Volume, move.To.Node))
+	api.NoteTask(ctx, task.OfNodeMove(move.Volume, move.To.Node, move.From.Node))
 	await.Within(ctx, busyWait, func() bool {
 		err = m.moveToOtherNode(ctx, move)
 		return !errors.Is(err, controller.ErrBusy) && !errors.Is(err, controller.ErrInProgress)

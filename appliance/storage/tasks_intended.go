@@ -22,17 +22,18 @@ func (m *Manager) intendedTasks(st *catalog.State) (all []task.Task) {
 	unplaceable := sync.OnceValue(m.cfg.Controller.Unplaceable)
 
 	for _, v := range st.VolumesByName() {
-		intend := func(first string, kind task.Kind, title, obstacle string) {
-			all = append(all, task.Task{ID: task.Key(first, v.ID), Kind: kind, Title: title, Volume: v.Name,
+		intend := func(key string, kind task.Kind, title, obstacle string) {
+			all = append(all, task.Task{ID: key, Kind: kind, Title: title, Volume: v.Name,
 				State: task.Waiting, Intended: true, Blocked: obstacle != "",
 				Why: cmp.Or(obstacle, "the leader has not chosen a place yet")})
 		}
 
 		if v.MissingReplicas() > 0 && !v.Foreign {
-			intend(task.Rebuild, api.TaskResync, "rebuild of a replica of "+v.Name, unplaceable()[v.ID])
+			intend(task.OfRebuild(v), api.TaskResync, "rebuild of a replica of "+v.Name, unplaceable()[v.ID])
 		}
 		if len(st.ReplicasOutsideClass(v)) > 0 && !v.Foreign {
-			intend(task.ClassMove, api.TaskMove, "move of "+v.Name+" to the class "+v.Class, m.whyOutsideClass(st, v))
+			intend(task.OfClassMove(v), api.TaskMove, "move of "+v.Name+" to the class "+v.Class,
+				m.whyOutsideClass(st, v))
 		}
 	}
 

@@ -40,7 +40,7 @@ func (b *Backend) Resync(ctx context.Context, _, name string, r api.Resync) erro
 		if err := b.Controller.RestartResync(ctx, v.ID, p.Node); err != nil {
 			return err
 		}
-		api.NoteTask(ctx, task.OfNodeCopy(v.ID, p.Node))
+		api.NoteTask(ctx, task.OfNodeCopy(v, p.Node))
 		begun++
 	}
 	switch {

@@ -21,7 +21,7 @@ const (
 // TaskLog has the results of tasks (docs/adr/one-list-of-tasks.md). Nothing in it is changed in place.
 type TaskLog struct {
 	Last    uint64       `json:"Last"`              // the number in the newest id
-	Records []TaskRecord `json:"Records,omitempty"` // the oldest first
+	Records []TaskRecord `json:"Records,omitempty"` // in the order of their latest change
 }
 
 // TaskRecord is the place for the result of one task. It is open until it has one. No work depends on it.
@@ -139,15 +139,17 @@ func (b EndTask) apply(s *State, c Command) (Result, error) {
 		return Result{}, nil
 	}
 
-	s.Tasks.Records = slices.Clone(s.Tasks.Records)
-	r := &s.Tasks.Records[i]
+	r := s.Tasks.Records[i]
 	r.State, r.Why = b.State, cutText(b.Why)
 	if len(b.Details) <= maxArgs {
 		r.Details = b.Details
 	}
 
-	s.logEndOf(*r, c.Time)
+	s.logEndOf(r, c.Time)
 	r.Audit, r.Event = nil, nil
+
+	// The result of a long task would otherwise be the next one to be evicted.
+	s.Tasks.Records = slices.Concat(s.Tasks.Records[:i], s.Tasks.Records[i+1:], []TaskRecord{r})
 
 	return Result{}, nil
 }

@@ -53,3 +53,22 @@ func TestFloodOfTasksEvictsNoResultOfACallAndNoOpenRecord(t *testing.T) {
 		t.Errorf("expected %d records, got %d", MaxTaskRecords+1, got)
 	}
 }
+
+func TestResultOfALongTaskOutlastsEarlierResults(t *testing.T) {
+	m := newMachine(t)
+	m.s.Upgraded = Version
+
+	var begun TrackTasks
+	for i := range MaxTaskRecords {
+		begun.Records = append(begun.Records, TaskRecord{Key: fmt.Sprint(i)})
+	}
+	m.do(begun)
+	m.do(Batch{EndTask{Key: "1", State: TaskDone}, EndTask{Key: "0", State: TaskDone}})
+	m.do(TrackTasks{[]TaskRecord{{Key: "next"}}})
+
+	for key, want := range map[string]bool{"0": true, "1": false} {
+		if _, isKnown := m.s.Tasks.Newest(key); isKnown != want {
+			t.Errorf("expected the record %q to be known: %t", key, want)
+		}
+	}
+}

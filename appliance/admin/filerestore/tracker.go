@@ -15,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
 )
@@ -198,7 +199,7 @@ func (r *restoreTracker) outcome(st *catalog.State, ref task.Ref) task.Task {
 		t = task.Fails(x.err.Error())
 	case isKnown && x.out.Files.Stayed > 0:
 		t = task.Fails("clients were using " + fileCount(x.out.Files.Stayed) + ", which did not change")
-	case isKnown || isDone:
+	case isKnown, isDone && isLastRestoreWhole(st, v):
 		t = task.Succeeded("")
 	}
 
@@ -206,6 +207,17 @@ func (r *restoreTracker) outcome(st *catalog.State, ref task.Ref) task.Task {
 	t.Title = "restore of files in " + t.Volume
 
 	return t
+}
+
+// isLastRestoreWhole reports whether the event log shows that the latest restore in a share has left out no file.
+func isLastRestoreWhole(st *catalog.State, v ids.Volume) bool {
+	for _, e := range slices.Backward(st.Events) {
+		if e.Volume == v && event.Kind(e.Kind) == event.FilesRestored {
+			return event.Decode(e.Args).Others == 0
+		}
+	}
+
+	return false
 }
 
 func (x *restoreJob) hasEnded() bool {

@@ -22,11 +22,11 @@ func Key(first string, parts ...any) string {
 	return first
 }
 
-// These first parts of keys are no kinds. The second part is a volume.
+// The keys of OfRebuild, OfClassMove and OfPoolMove begin with these words. Most others begin with their kind.
 const (
-	Rebuild   = "rebuild"   // the volume gets all its replicas, in sync
-	ClassMove = "class"     // all its replicas move to pools of its class
-	PoolMove  = "pool-move" // see OfPoolMove
+	Rebuild   = "rebuild"
+	ClassMove = "class"
+	PoolMove  = "pool-move"
 )
 
 // Ref names a task whose outcome is wanted.
@@ -83,11 +83,25 @@ func Of(isDone, isWanted bool) Task {
 	return Cancels("")
 }
 
-// EndsOnlyDone is the Outcome of work whose record in the catalog only its last step removes.
-func EndsOnlyDone(*catalog.State, Ref) Task { return Succeeded("") }
-
 // OfNodeCopy returns the key of the resync or the move that fills a volume's replica on a node.
-func OfNodeCopy(v ids.Volume, to ids.Node) string { return Key(api.TaskResync, v, to) }
+func OfNodeCopy(v catalog.Volume, to ids.Node) string {
+	for _, l := range v.Leaving {
+		if l.For == to {
+			return OfNodeMove(v.ID, to, l.Node)
+		}
+	}
+
+	return Key(api.TaskResync, v.ID, to)
+}
+
+// OfNodeMove returns the key of the move of a replica to another node.
+func OfNodeMove(v ids.Volume, to, from ids.Node) string { return Key(api.TaskResync, v, to, from) }
+
+// OfRebuild returns the key of the task that gives a volume as many replicas as it is now to have.
+func OfRebuild(v catalog.Volume) string { return Key(Rebuild, v.ID, v.Wanted) }
+
+// OfClassMove returns the key of the task that moves a volume to pools of its present class.
+func OfClassMove(v catalog.Volume) string { return Key(ClassMove, v.ID, v.Class) }
 
 // OfPoolMove returns the key of the move of a replica to another pool of its node, which is given by its name.
 func OfPoolMove(v ids.Volume, node string, to ids.Pool) string { return Key(PoolMove, v, node, to) }
@@ -106,6 +120,6 @@ func ParseScrub(key string) (v ids.Volume, began time.Time, isScrub bool) {
 // NoteClassMove is for a call that has set the class of a volume. If replicas have to move, that is the call's task.
 func NoteClassMove(ctx context.Context, st *catalog.State, v ids.Volume) {
 	if len(st.ReplicasOutsideClass(st.Volumes[v])) > 0 {
-		api.NoteTask(ctx, Key(ClassMove, v))
+		api.NoteTask(ctx, OfClassMove(st.Volumes[v]))
 	}
 }

@@ -9,13 +9,23 @@ import (
 
 func (s *Switch) registerTasks(r *subject.Registry) {
 	r.AddTasks(Tasks)
-	r.AddOutcome(api.TaskEncryption, task.EndsOnlyDone)
+	r.AddOutcome(api.TaskEncryption, outcome)
+}
+
+// taskKey has the direction of the switch, because an admin may reverse it before it has ended.
+func taskKey(isEncrypted bool) string { return task.Key(api.TaskEncryption, isEncrypted) }
+
+// outcome is the task.Outcome of a switch. The keys of the previous release have no direction.
+func outcome(st *catalog.State, t task.Ref) task.Task {
+	isWanted := t.Key == taskKey(st.EncryptsReplicaTraffic()) || t.Key == api.TaskEncryption
+
+	return task.Of(isWanted && st.ReplicaTLS.Outdated == 0, isWanted)
 }
 
 // Tasks returns one running task while the sessions between nodes are being replaced, after a change of the encryption
 // or of the keys. Otherwise it returns nil. It is a task.Source.
 func Tasks(st *catalog.State) []task.Task {
-	t := task.Task{ID: "encryption", Kind: api.TaskEncryption, State: task.Running}
+	t := task.Task{ID: taskKey(st.EncryptsReplicaTraffic()), Kind: api.TaskEncryption, State: task.Running}
 	switch {
 	case st.ReplicaTLS.Outdated == 0:
 		return nil

@@ -5,11 +5,16 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 func (k *Service) registerTasks(r *subject.Registry) {
 	r.AddTasks(Tasks)
-	r.AddOutcome(api.TaskMaintenance, task.EndsOnlyDone)
+	r.AddOutcome(api.TaskMaintenance, func(st *catalog.State, t task.Ref) task.Task {
+		n, exists := st.Nodes[ids.Node(t.ID(0))]
+
+		return task.Of(exists && !st.InMaintenance(n.ID), exists)
+	})
 }
 
 // Tasks is a task.Source. It returns one task if a node is in maintenance, and otherwise nil.

@@ -76,6 +76,12 @@ func (s *Service) outcome(_ *catalog.State, ref task.Ref) (t task.Task) {
 		}
 	}
 
+	// The only record of the running update may be on a node that reboots.
+	isSilent := func(n health.Node) bool { return n.IsOffline() || n.Machine == nil }
+	if slices.ContainsFunc(f.Nodes, isSilent) && t.State != api.TaskCancelled {
+		return task.Continues()
+	}
+
 	return t
 }
 

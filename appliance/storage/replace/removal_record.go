@@ -63,7 +63,7 @@ func (m *Manager) recordRemoval(ctx context.Context, request string, r catalog.R
 	case has:
 		m.status.recordStep(r, out, nil, repeated)
 		api.NoteTask(ctx, removalKey(recorded))
-	case !out.Done && !r.Replace && (scope{st.Nodes[r.Node], r.Pool}).isDrained(st) && !r.Pool.IsZero():
+	case r.Keep && !out.Done && !r.Replace && (scope{st.Nodes[r.Node], r.Pool}).isDrained(st) && !r.Pool.IsZero():
 		api.NoteTask(ctx, drainKey(r.Node, r.Pool))
 	}
 

@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
 // drainsAndRemovals returns the recorded removals. For each drain that is not part of a removal, it adds a placeholder
@@ -78,10 +79,13 @@ func (m *Manager) outcome(st *catalog.State, ref task.Ref) (t task.Task) {
 		t = task.Continues()
 	case !isGone && (goal == goalRemoved || !s.isDrained(st)):
 		t = task.Cancels("")
-	case goal != "" && len(volumesWhere(st, lacksCopy)) > 0:
+	case (goal != "" || isGone) && len(volumesWhere(st, lacksCopy)) > 0:
 		t = task.Cancels("it has ended before all volumes had their copies")
 	case !isGone && len(inTrash(st, s)) > 0:
 		t = task.Task{State: task.Waiting, Why: "volumes in the trash still have replicas there"}
+	case goal == "" && !isGone && m.keepsLastCopy(st, s):
+		t = task.Task{State: task.Waiting, Blocked: m.c.Controller.Status().Epoch != 0,
+			Why: "a former replica there may have the last copy of some data; pmsapp status shows what to do"}
 	default:
 		t = task.Of(isGone || len(volumesWhere(st, s.hasReplicaOf)) == 0, true)
 	}
@@ -92,6 +96,17 @@ func (m *Manager) outcome(st *catalog.State, ref task.Ref) (t task.Task) {
 	}
 
 	return t
+}
+
+// keepsLastCopy reports whether a scope is empty but for a retired replica that may have a last copy. A controller
+// that has not taken over cannot tell.
+func (m *Manager) keepsLastCopy(st *catalog.State, s scope) bool {
+	known := m.c.Controller.Status()
+	hasRetired := func(v catalog.Volume) bool { return slices.ContainsFunc(v.Retired, s.contains) }
+	isKept := func(v controller.VolumeStatus) bool { return slices.ContainsFunc(v.Kept, s.contains) }
+
+	return len(volumesWhere(st, s.hasReplicaOf)) == 0 && len(volumesWhere(st, hasRetired)) > 0 &&
+		(known.Epoch == 0 || slices.ContainsFunc(known.Volumes, isKept))
 }
 
 // Tasks returns a task for each recorded removal, and for each drain that has replicas left to move. It is a
@@ -116,7 +131,8 @@ func (m *Manager) Tasks(st *catalog.State) (all []task.Task) {
 			Done: last.most - last.left, Total: last.most, Seconds: -1,
 			Stop: api.CallOf(api.DrainEndpoint, cancel, s.node.Name)}
 		if isOrdered {
-			t.Emptying, t.Blocked = last.out, last.out != nil && last.out.HasNoSpace()
+			t.Emptying = last.out
+			t.Blocked = last.out != nil && (last.out.HasNoSpace() || (len(left) == 0 && needsOldPath(r)))
 		} else {
 			t.ID = drainKey(r.Node, r.Pool)
 			t.Why, t.Blocked = m.drainObstacle(left)
@@ -134,6 +150,9 @@ func (m *Manager) Tasks(st *catalog.State) (all []task.Task) {
 	}
 	return all
 }
+
+// needsOldPath reports whether the new disk cannot become a pool, because the leader may not close the old one.
+func needsOldPath(r catalog.Removal) bool { return r.Keep && r.NewPath != "" && r.NewPool.IsZero() }
 
 // drainObstacle returns why the first of some replicas cannot move, if none of them can.
 func (m *Manager) drainObstacle(left []catalog.Volume) (why string, isBlocked bool) {

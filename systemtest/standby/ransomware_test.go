@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -28,8 +29,9 @@ func TestRansomwareAtTheAgedSite(t *testing.T) {
 	office.aged.CutPower(officeNodes...)
 
 	for _, flags := range []string{"", "--rollback --point " + clean.Name} {
-		home.insist("", "standby promote --force --yes --no-wait %s", flags)
+		begun := home.insist("", "standby promote --force --yes --no-wait %s", flags)
 		home.cutPower()
+		home.insist("", "task wait %s", regexp.MustCompile(`promotion-\d+`).FindString(begun))
 		home.awaitRole(api.SitePrimary)
 	}
 

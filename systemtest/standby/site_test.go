@@ -55,15 +55,17 @@ func (s *site) run(format string, args ...any) string {
 }
 
 // insist repeats a command until it succeeds, because a logout or a new leader takes a moment.
-func (s *site) insist(input, format string, args ...any) {
+func (s *site) insist(input, format string, args ...any) (out string) {
 	s.T.Helper()
-	s.Within(local.Timeout).Retry("a command to succeed", func(ctx context.Context) error {
-		_, err := s.try(input, fmt.Sprintf(format, args...))
+	s.Within(local.Timeout).Retry("a command to succeed", func(ctx context.Context) (err error) {
+		out, err = s.try(input, fmt.Sprintf(format, args...))
 		if err != nil {
 			await.Sleep(ctx, time.Second) // Each attempt starts a process.
 		}
 		return err
 	})
+
+	return out
 }
 
 // refuses runs a command that has to fail with a message that contains the text why.

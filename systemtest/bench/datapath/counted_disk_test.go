@@ -27,10 +27,11 @@ const (
 const countedSize = 16 << 30
 
 // countedDisk is a consumer SSD in memory that counts its flushes. It implements vfs.Disk. It counts as slow, but no
-// flush takes time or waits for another one, so its counts are upper bounds.
+// flush waits for another one, so its counts are upper bounds.
 type countedDisk struct {
-	flushes atomic.Int64
-	window  *groupcommit.Window
+	flushes   atomic.Int64
+	window    *groupcommit.Window
+	flushTime atomic.Int64 // in nanoseconds; 0 unless a test needs writes to queue
 
 	mu    sync.Mutex             // guards files
 	files map[string]*memoryFile // by path; nil for a directory
@@ -180,6 +181,7 @@ func (f countedFile) Flush() error {
 	if f.f.takeNewPages() {
 		f.d.flushes.Add(1)
 	}
+	time.Sleep(time.Duration(f.d.flushTime.Load()))
 
 	return nil
 }
@@ -213,6 +215,8 @@ type countedDevice countedFile
 
 func (d countedDevice) Flush(bool) error {
 	d.d.flushes.Add(1)
+	time.Sleep(time.Duration(d.d.flushTime.Load()))
+
 	return nil
 }
 

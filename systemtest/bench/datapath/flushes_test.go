@@ -3,6 +3,7 @@ package datapath
 import (
 	"bytes"
 	"fmt"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -189,5 +190,52 @@ func TestLongStreamOfNewDataCostsHardlyMoreThanItsOwnFlushes(t *testing.T) {
 	} {
 		row.streamShape = shape
 		row.expectFlushes(t, row.most)
+	}
+}
+
+func TestUnalignedWritesInFlightShareTheirFlushes(t *testing.T) {
+	const depth, most = 32, 0.3
+	content := bytes.Repeat([]byte{0x5a}, 1<<20)
+
+	for _, c := range []streamCase{
+		{name: "plain", intoData: true, pool: devicePool},
+		{name: "plain", intoData: true, pool: directoryPool},
+		{name: "snapshot", hasSnapshot: true, pool: devicePool},
+		{name: "clone", isClone: true, intoData: true, pool: devicePool},
+		{name: "share", isShare: true, intoData: true, pool: devicePool},
+		{name: "share", isShare: true, pool: devicePool},
+	} {
+		c.streamShape = streamShape{size: 32 << 10, writes: 640, shift: 63 * 512}
+
+		t.Run(c.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newCountedSite(t, c.pool)
+				write, free := c.prepare(s, content), make(chan struct{}, depth)
+
+				s.disk.flushTime.Store(int64(5 * time.Millisecond))
+				flushes := s.flushesOf(func() {
+					var all sync.WaitGroup
+					for i := range c.writes {
+						free <- struct{}{}
+						all.Go(func() {
+							if err := write(c.shift+i*c.size, content[:c.size]); err != nil {
+								t.Error(err)
+							}
+							<-free
+						})
+						time.Sleep(time.Microsecond)
+					}
+					all.Wait()
+				})
+				s.disk.flushTime.Store(0)
+				time.Sleep(time.Second)
+
+				got := float64(flushes) / float64(c.writes)
+				t.Logf("%.2f flushes for each write", got)
+				if got > most {
+					t.Errorf("got %.3f flushes for each write, want at most %.2f", got, most)
+				}
+			})
+		})
 	}
 }

@@ -129,10 +129,17 @@ func (m *Manager) choiceOfReplacement(ctx context.Context, in api.Input[api.None
 	}
 
 	_, err = requests.NodeNamed(st, in.Body.By)
-	_, isOrdered := st.RemovalOf(n.ID, ids.Pool{})
-	if err != nil || isOrdered { // The call is going to be refused, or the admin has chosen already.
+	if err != nil || isRemovalOrdered(st, n.ID) { // The call is going to be refused, or the admin has chosen already.
 		return nil
 	}
 
 	return checkAdminTokenStays(n.Name, st.AdminTokenNodes, m.askForAdminToken(ctx, st))
+}
+
+// isRemovalOrdered tells whether the leader is going to remove a node. A replacement that keeps the node is recorded,
+// too, but has demanded no choice.
+func isRemovalOrdered(st *catalog.State, node ids.Node) bool {
+	removal, isRecorded := st.RemovalOf(node, ids.Pool{})
+
+	return isRecorded && !removal.Keep
 }

@@ -27,6 +27,8 @@ const (
 // proposeAnnounced commits a command of a caller. If that reduces protection, the same entry of the log says so. The
 // parameter who is empty if the cluster acts by itself.
 func (p Proposer) proposeAnnounced(ctx context.Context, who string, c catalog.Command) error {
+	ends := endsForUnknownMakers(p.Cluster.State(), c.Body)
+
 	if who != "" {
 		before := p.Cluster.State()
 
@@ -39,6 +41,10 @@ func (p Proposer) proposeAnnounced(ctx context.Context, who string, c catalog.Co
 	}
 
 	c = p.withRevocations(ctx, c)
+	for _, end := range ends {
+		c.Body = followedBy(c.Body, end)
+	}
+
 	_, _, err := calls.Propose(ctx, p.Cluster, p.withRecord(ctx, c, catalog.RecordCall{}), nil)
 
 	return err

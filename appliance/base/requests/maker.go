@@ -2,6 +2,7 @@ package requests
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -28,4 +29,45 @@ func Maker(ctx context.Context, st *catalog.State) catalog.Maker {
 	}
 
 	return catalog.Maker{Node: node}
+}
+
+// endsForUnknownMakers returns the commands that end the unused join tokens and the unclaimed invitation whose maker is
+// not known, if b takes the rights of an admin away. That admin may have made them before the upgrade was finished.
+// The catalog cannot end them by itself, because nodes of the former release must get the same state from b.
+func endsForUnknownMakers(st *catalog.State, b catalog.Body) (ends []catalog.Body) {
+	if !takesAdminRights(st, b) {
+		return nil
+	}
+
+	for _, token := range st.JoinTokens {
+		if token.Used.IsZero() && token.Maker.IsZero() {
+			ends = append(ends, catalog.EndToken{Digest: token.Digest})
+		}
+	}
+
+	p := st.Pairing
+	if p.Invitation != nil && !p.Invitation.IsClaimed() && p.Maker.IsZero() {
+		ends = append(ends, catalog.EndPairing{})
+	}
+
+	return ends
+}
+
+func takesAdminRights(st *catalog.State, b catalog.Body) bool {
+	const admin = "admin"
+
+	switch b := b.(type) {
+	case catalog.RemoveUser:
+		return st.Users[b.Name].Role == admin
+	case catalog.SetUserRole:
+		return st.Users[b.Name].Role == admin && b.Role != admin
+	case catalog.RemoveAPIToken:
+		return slices.ContainsFunc(st.APITokens, func(a catalog.APIToken) bool {
+			return a.Name == b.Name && a.User == "" && a.Role == admin // The end of a session leaves the user an admin.
+		})
+	case catalog.SetAdmin:
+		return true
+	}
+
+	return false
 }

@@ -3,12 +3,14 @@ package cli
 import (
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/catalogbackup/catalogfile"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/setup/bootstrap"
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
 )
 
 type catalogBackupCmd struct {
@@ -43,7 +45,7 @@ func (cmd catalogBackupCmd) Run(e *env) error {
 		}
 		if out.SecretsKeyID != "" {
 			fmt.Fprintf(w, "It has no data of volumes. Its secrets are sealed: the recovery sheet with the key ID %s "+
-				"opens them (pmsapp catalog sheet), and so does the state directory of a node.\n", out.SecretsKeyID)
+				"opens them. %s\n", out.SecretsKeyID, cmd.whereSheetIs(e, recoverykey.ID(out.SecretsKeyID)))
 			return
 		}
 		if out.LacksSecrets {
@@ -53,8 +55,25 @@ func (cmd catalogBackupCmd) Run(e *env) error {
 		fmt.Fprintf(w, "It has no data of volumes, but secrets: those of hosts for CHAP, the passwords and keys of "+
 			"the receivers of notifications, and the key of an uploaded certificate. Keep it as safe as the admin "+
 			"token, and not on these machines alone. It lacks the passphrases and keys of repositories, so keep "+
-			"their recovery sheets, too.\n")
+			"their recovery sheets, too. Once the upgrade is finished, new backups have their secrets sealed.\n")
 	})
+}
+
+// whereSheetIs says how to get the sheet for a backup. A cluster that does not run cannot print it.
+func (cmd catalogBackupCmd) whereSheetIs(e *env, id recoverykey.ID) string {
+	if !cmd.Offline {
+		return "pmsapp catalog sheet prints it. Keep it away from the backup."
+	}
+
+	c, _ := config.Load(e.Config) // The backup was made with it.
+	sheet := catalogfile.SheetFile(c.State, id)
+
+	_, err := os.Lstat(sheet)
+	if err != nil {
+		return "Unless you have that sheet, keep " + c.State + ", which has its key."
+	}
+
+	return "Unless you have that sheet, keep a copy of " + sheet + " for pmsapp init --restore FILE --sheet SHEET."
 }
 
 // read gets the backup from the leader or, with --offline, makes it from the disk of this machine's stopped node.

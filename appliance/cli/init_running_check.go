@@ -52,7 +52,8 @@ func (cmd initCmd) checkFormerCluster(e *env, c config.Config, backup *bootstrap
 
 	advice := "confirm with --former-cluster-off that they are off, and stay off until they join again"
 	if id := backup.Info.SecretsKeyID; id != "" {
-		advice = "give the recovery sheet with the key ID " + escapeControls(id) + " by --sheet FILE, or " + advice
+		advice = "give the recovery sheet with the key ID " + escapeControls(id) + " by --sheet FILE (the state " +
+			"directory of another node may have it as sheet-ID.txt), or " + advice
 	}
 
 	return fmt.Errorf("%s: %s", risk, advice)

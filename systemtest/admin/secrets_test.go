@@ -2,15 +2,22 @@ package admin
 
 import (
 	"bytes"
+	"context"
 	"encoding/base64"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/replication/initiator"
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
 
@@ -105,6 +112,45 @@ func TestCatalogCopyHasNoSecretInClear(t *testing.T) {
 	expectSecretsRestored(s)
 }
 
+func TestOfflineBackupNamesTheSheetThatOpensIt(t *testing.T) {
+	t.Parallel()
+
+	s := testsite.New(t, testsite.Options{Nodes: 1})
+	backup := copyWithSecrets(s)
+	s.Run("catalog sheet --new") // No backup has needed this key, so only the catalog has it.
+	s.Must(s.Kill(0))
+
+	out := s.At(testsite.OnNode(0)).Run("catalog backup --offline", backup)
+	named := regexp.MustCompile(`/\S+/sheet-\S+\.txt`).FindString(out)
+	if named == "" {
+		t.Fatalf("expected the path of the sheet, got %s", out)
+	}
+
+	text, err := os.ReadFile(named)
+	s.Must(err)
+	s.Must(s.LoseState(0))
+
+	s.Run("init --restore", backup, "--sheet", fileWithText(s, string(text)))
+	expectSecretsRestored(s)
+}
+
+// logInToERP tries a login to the volume erp until it succeeds, or the time is up.
+func logInToERP(s *testsite.Site, limit time.Duration, user, secret string) error {
+	ctx, cancel := context.WithTimeout(s.Ctx, limit)
+	defer cancel()
+
+	cfg := initiator.DiskConfig{Portals: []string{s.Virtual}, Initiator: "iqn.2026-01.example:erp",
+		Target: targets.TargetName("erp"), LUN: targets.DefaultLUN, Log: slog.New(slog.DiscardHandler)}
+	cfg.Own.Name, cfg.Own.Secret = user, []byte(secret)
+
+	disk, err := initiator.OpenDisk(ctx, cfg)
+	if err == nil {
+		disk.Close()
+	}
+
+	return err
+}
+
 func TestRestoreWithoutTheKeyKeepsLoginsClosed(t *testing.T) {
 	t.Parallel()
 
@@ -131,8 +177,20 @@ func TestRestoreWithoutTheKeyKeepsLoginsClosed(t *testing.T) {
 
 	secret := fileWithText(s, keptCHAPSecret)
 	s.Insist("volume force erp --replica node1 --yes")
+	s.AwaitStatus("erp to be served", func(status api.Status) bool {
+		return status.Bound && len(status.Volumes) == 1 && status.Volumes[0].Served
+	})
+
+	for user, secret := range map[string]string{"": "", "erp": keptCHAPSecret} {
+		if logInToERP(s, time.Second, user, secret) == nil {
+			t.Errorf("expected the login as %q to be refused until the secret is set again", user)
+		}
+	}
+
 	s.Insist(setHost+" --secrets-file", secret)
 	s.Insist(setExport+" --yes --chap-secret-file", secret)
+	s.Must(logInToERP(s, local.Timeout, "erp", keptCHAPSecret))
+
 	s.Insist("notify add chat https://127.0.0.1:1/services/chat-secret --change --type slack --yes")
 	awaitAlert(s, "secret-missing", false)
 }

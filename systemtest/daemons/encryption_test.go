@@ -127,6 +127,6 @@ func refusesStrangers(t *testing.T, c *testsite.Site, at, other, spare int) {
 	if _, isLetIn := errors.AsType[*peer.EpochError](err); !isLetIn {
 		t.Fatalf("a node is refused for another reason than its old epoch: %v", err)
 	}
-	c.Must(c.Client().RemoveNode(t.Context(), c.Nodes[spare].Name))
+	c.Must(c.Client().RemoveNodeWith(t.Context(), c.Nodes[spare].Name, api.RemoveNodeQuery{KeepAdminToken: true}))
 	awaitRefusal(t, removed, c.Nodes[at], node)
 }

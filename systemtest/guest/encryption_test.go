@@ -284,7 +284,8 @@ func (o *office) restore() {
 	testsite.Must(o.t, os.Remove(o.a.system()))
 	switchOn(o.a)
 	o.a.configure(`"/dev/ubdc"`)
-	o.a.do(`test ! -e /host/plain || refused 'does not open' pmsapp init --yes --restore /host/plain --sheet /host/first
+	o.a.do(`test ! -e /host/plain ||
+	refused 'does not open' pmsapp init --yes --former-cluster-off --restore /host/plain --sheet /host/first
 refused 'from another sheet' pmsapp init --yes --restore /host/backup </host/first
 pmsapp init --yes --restore /host/backup </host/second; umount /var/lib/pmsapp` + startNode + `
 refused 'No other machine can unlock it' pmsapp status; pmsapp unlock --sheet /host/second

@@ -11,9 +11,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 )
 
-// sheetFile is the name of a sheet in a state directory, with the ID of its key.
-const sheetFile = "sheet-%s.txt"
-
 const sheetTitle = "pmsApp: the recovery sheet for the catalog"
 
 const sheetText = sheetTitle + ` of cluster %s
@@ -50,6 +47,11 @@ func Sheet(st *catalog.State) string {
 // IsSheet tells whether a text is a sheet for the catalog, whose key must not encrypt disks.
 func IsSheet(text string) bool { return strings.Contains(text, sheetTitle) }
 
+// SheetFile returns the path of the sheet with a key in a state directory. The ID may come from a forged backup.
+func SheetFile(state string, id recoverykey.ID) string {
+	return filepath.Join(state, filepath.Base("sheet-"+string(id)+".txt"))
+}
+
 // KeepSheet saves the sheet in a state directory, where it outlasts a corrupt catalog and a change of the key.
 func KeepSheet(state string, st *catalog.State) error {
 	if !st.SealsSecrets() || st.CatalogKey.Key == "" {
@@ -61,7 +63,7 @@ func KeepSheet(state string, st *catalog.State) error {
 		return nil
 	}
 
-	return ownfile.ReplaceInOwnDir(filepath.Join(state, fmt.Sprintf(sheetFile, id)), []byte(Sheet(st)))
+	return ownfile.ReplaceInOwnDir(SheetFile(state, id), []byte(Sheet(st)))
 }
 
 // KeyIn looks for a key in the state directory of a node that does not run.
@@ -81,7 +83,7 @@ func KeyIn(state string, id recoverykey.ID) (recoverykey.Key, bool) {
 }
 
 func keptKey(state string, id recoverykey.ID) (recoverykey.Key, bool) {
-	text, err := ownfile.ReadFile(filepath.Join(state, filepath.Base(fmt.Sprintf(sheetFile, id))))
+	text, err := ownfile.ReadFile(SheetFile(state, id))
 	if err != nil {
 		return "", false
 	}

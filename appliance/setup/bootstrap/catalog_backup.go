@@ -31,6 +31,9 @@ func OfflineBackup(cfg config.Config) ([]byte, error) {
 	} else if _, has := local.Ring.Find(s.DiskEncryption.Key); !has {
 		s.DiskEncryption.Key = string(keys[0].ID())
 	}
+
+	_ = catalogfile.KeepSheet(cfg.State, s) // A failing disk must stop no backup, and its catalog has the key, too.
+
 	return catalogfile.Encode(s.WithLineageKeys(cluster.LineageKeysIn(cfg.State, s.Cluster)), local.Key)
 }
 

@@ -1409,7 +1409,7 @@ export interface NewImport {
   over_subscribe?: boolean
   owner?: string
   preferred_node?: string
-  replicas: number
+  replicas?: number
   scratch?: boolean
   size: number
   source: string
@@ -1440,6 +1440,7 @@ export interface NewLUN {
   hosts?: string[]
   initiators?: string[]
   no_chap?: boolean
+  no_hosts?: boolean
   only_hosts?: boolean
   paths?: string
   read_only?: boolean
@@ -1613,7 +1614,7 @@ export interface NewVolume {
   over_subscribe?: boolean
   owner?: string
   preferred_node?: string
-  replicas: number
+  replicas?: number
   scratch?: boolean
   size: number
   use?: string
@@ -2052,6 +2053,12 @@ export interface Registration {
   initiator: string
   key: string
   paths: string[]
+}
+
+export interface RehearsedCall {
+  body?: Record<string, any>
+  method: string
+  path: string
 }
 
 export interface Rejoin {
@@ -2741,6 +2748,8 @@ export interface SiteAnswer {
 }
 
 export interface SiteDescription {
+  cluster?: string
+  infrastructure?: SiteObject[]
   objects: SiteObject[]
   salt: string
   withheld?: string[]
@@ -3200,6 +3209,12 @@ export interface UserSession {
   made: string
   name: string
   this?: boolean
+}
+
+export interface Verdict {
+  harms?: Harm[]
+  judged: boolean
+  refusal?: Error
 }
 
 export interface Verified {

@@ -21,7 +21,7 @@ func NewChoiceGuard[H, Q, B, A any](e endpoint[H, Q, B, A], check func(context.C
 func behindChoices(do handler, choices, harms []handler) handler {
 	return func(ctx context.Context, r *http.Request, request string, body []byte) (any, error) {
 		checks := choices
-		if len(acceptedKinds(ctx)) < len(HarmKinds()) {
+		if !acceptsAll(ctx) {
 			checks = slices.Concat(choices, harms)
 		}
 

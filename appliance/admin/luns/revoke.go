@@ -15,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
+	"github.com/pmsapp/pmsapp/internal/rehearsal"
 )
 
 // This file revokes the access of hosts to volumes: "Why exports change in this order" in ../DESIGN.md has the
@@ -94,6 +95,10 @@ const sessionEndTimeout = 15 * time.Second
 // lockOut ends the I/O of hosts with a volume on the node that serves it, and keeps them out there until the returned
 // function readmit is called.
 func (b *Backend) lockOut(ctx context.Context, name string, p hostSet, s lookup.Service) (readmit func(), err error) {
+	if err := rehearsal.Stop(ctx); err != nil {
+		return nil, err
+	}
+
 	const again = "repeat the command in a few seconds"
 	ctx, cancel := context.WithTimeout(ctx, sessionEndTimeout)
 	defer cancel()

@@ -36,9 +36,10 @@ func (g *FileGuards) All() []api.Guard {
 	return []api.Guard{
 		api.NewGuard(api.CreateVolumeEndpoint, g.harmsOfEmptyVolume),
 		api.NewGuard(api.CreateShareEndpoint, g.harmsOfEmptyVolume),
-		api.NewGuard(api.SetHeartbeatEndpoint, func(ctx context.Context, _ api.Input[api.None, api.NewHeartbeat]) []api.Harm {
-			return g.harmsOnOtherCluster(ctx, "the heartbeat of this one would hide an outage of that one")
-		}),
+		api.NewGuard(api.SetHeartbeatEndpoint,
+			func(ctx context.Context, _ api.Input[api.None, api.NewHeartbeat]) []api.Harm {
+				return g.harmsOnOtherCluster(ctx, "the heartbeat of this one would hide an outage of that one")
+			}),
 		api.NewGuard(api.SetCatalogCopiesEndpoint,
 			func(ctx context.Context, _ api.Input[api.None, api.SetCatalogCopies]) []api.Harm {
 				return g.harmsOnOtherCluster(ctx, "copies of this one's catalog would lie among those of that one")
@@ -105,16 +106,19 @@ func (g *FileGuards) listingFor(ctx context.Context, st *catalog.State, run stri
 		return known[i]
 	}
 
-	for _, r := range repositories {
-		list, err := g.Backups(ctx, api.BackupsQuery{Repository: r.Name})
-		for _, b := range list.Backups {
-			if b.Gone { // Otherwise the volume is here, under another name.
-				found.repository[strings.ToLower(b.Volume)] = r.Name
-			}
+	// One call asks all repositories at once. One after the other, two that hang would outlast the step.
+	list, err := g.Backups(ctx, api.BackupsQuery{})
+	for _, b := range list.Backups {
+		if b.Gone { // Otherwise the volume is here, under another name.
+			found.repository[strings.ToLower(b.Volume)] = b.Repository
 		}
+	}
+
+	for _, r := range repositories {
+		isSilent := slices.ContainsFunc(list.Silent, func(s api.SilentRepository) bool { return s.Name == r.Name })
 
 		// One of this cluster's own removable disks is away on most days.
-		if (err != nil || len(list.Silent) > 0) && (!r.Removable || r.ReadOnly) {
+		if (err != nil || isSilent) && (!r.Removable || r.ReadOnly) {
 			found.unread = append(found.unread, r.Name)
 		}
 	}

@@ -34,8 +34,8 @@ func (p Proposer) Commit(ctx context.Context, request string, commands ...catalo
 // ErrRehearsed is returned in a rehearsal for a command that the catalog would accept.
 var ErrRehearsed = rehearsal.ErrStopped
 
-// Rehearsing returns a dry run's context, without harms. With it, Propose commits nothing, and returns either the catalog's
-// refusal or ErrRehearsed. So a method that is called with this context stops at its first catalog command.
+// Rehearsing returns the context of a dry run that accepts all harms. With it, Propose commits nothing, and returns
+// either the catalog's refusal or ErrRehearsed. So a method that gets this context stops at its first catalog command.
 func Rehearsing(ctx context.Context) context.Context {
 	return rehearsal.Begin(api.AcceptingHarms(ctx))
 }

@@ -51,6 +51,7 @@ func HarmsOfFileStep(before, after *catalog.State) []api.Harm {
 
 	// A new secret takes access from nobody who is meant to have it.
 	lost := slices.DeleteFunc(lacking(was, is), func(g grant) bool { return g.right.kind == secretRight })
+	lost = append(lost, lostWrites(before, after)...)
 
 	returned := slices.DeleteFunc(lacking(is, was), func(g grant) bool {
 		return !slices.Contains(*g.listIn(&before.Revocations), g.digest())

@@ -33,6 +33,7 @@ const (
 	hostRight      = "host"
 	roleRight      = "role"
 	secretRight    = "secret"
+	writeRight     = "write" // its value names a host of an export, or is empty
 )
 
 // owner is a user, a host, an export or the like. It is known by names, because a file has no ids.
@@ -85,7 +86,9 @@ func addressRights(from catalog.SourceAddresses) (all []right) {
 
 func admitsAddress(from catalog.SourceAddresses, r right) bool {
 	wanted, err := netip.ParsePrefix(r.value)
-	contains := func(n netip.Prefix) bool { return err == nil && n.Bits() <= wanted.Bits() && n.Contains(wanted.Addr()) }
+	contains := func(n netip.Prefix) bool {
+		return err == nil && n.Bits() <= wanted.Bits() && n.Contains(wanted.Addr())
+	}
 
 	return r.kind == addressRight && (from.IsZero() || slices.ContainsFunc(from.Networks, contains))
 }
@@ -111,7 +114,8 @@ func accessOf(st *catalog.State) map[owner]access {
 
 	for name, h := range st.Hosts {
 		all[owner{kind: host, name: name}] = access{
-			slices.Concat(rightsOf(initiatorRight, h.IQNs...), addressRights(h.From), secretRights(string(h.CHAPSecret))),
+			slices.Concat(rightsOf(initiatorRight, h.IQNs...), addressRights(h.From),
+				secretRights(string(h.CHAPSecret))),
 			func(r right) bool { return admitsAddress(h.From, r) },
 		}
 	}
@@ -212,6 +216,12 @@ func (g grant) String() string {
 		return whose
 	case secretRight:
 		return "a CHAP secret of " + whose
+	case writeRight:
+		if g.value != "" {
+			return fmt.Sprintf("the write access of %s to %s", g.value, g.name)
+		}
+
+		return "the write access of " + whose
 	}
 
 	return fmt.Sprintf("the %s %s of %s", g.right.kind, g.value, whose)

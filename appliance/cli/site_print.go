@@ -39,7 +39,8 @@ func (e *env) printSiteStep(s sitefile.Step) {
 func describeRefusal(s sitefile.Step) string {
 	switch {
 	case s.Error.Field == "tokens":
-		return s.Error.Message + " (pmsapp user remove " + s.Name + " --tokens revokes them, and --keep-tokens keeps them)"
+		return s.Error.Message + " (pmsapp user remove " + s.Name +
+			" --tokens revokes them, and --keep-tokens keeps them)"
 	case len(s.Harms) == 0 || s.Error.Reason != api.ReasonHarm:
 		return s.Error.Error()
 	}
@@ -71,7 +72,8 @@ func (e *env) printSiteSummary(plan *sitefile.Plan, created, changed, removed st
 		fmt.Fprintln(e.Err, "Note:", escapeControls(note))
 	}
 
-	summary := fmt.Sprintf("%d %s, %d %s, ", plan.Count(sitefile.Created), created, plan.Count(sitefile.Changed), changed)
+	summary := fmt.Sprintf("%d %s, %d %s, ", plan.Count(sitefile.Created), created,
+		plan.Count(sitefile.Changed), changed)
 	if n := plan.Count(sitefile.Removed); n > 0 {
 		summary += fmt.Sprintf("%d %s, ", n, removed)
 	}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
@@ -71,12 +73,56 @@ func TestExactApplyOfTheFormerFileUndoesACommit(t *testing.T) {
 	for _, x := range plan.Extras {
 		left = append(left, x.Kind)
 	}
-	if want := []string{"repository", "volume", "volume", "volume", "share"}; plan.Changed || !slices.Equal(left, want) {
+
+	want := []string{"repository", "volume", "volume", "volume", "share"}
+	if plan.Changed || !slices.Equal(left, want) {
 		t.Errorf("expected only %q to be left, got %s", want, describePlan(plan))
 	}
 
 	s.expect(1, "last admin", "apply", "format: 1\nusers: none", "--exact", "--yes")
 	s.Refuses("without a format number", "site apply --exact --yes", s.save("old.yaml", "users: {root: }"))
+
+	t.Log("the commit comes back, but only with an acceptance")
+	s.expect(1, "the file brings back the user bob", "apply", wholeSite, "--accept", "cuts-host")
+	s.expect(0, "created", "apply", wholeSite, "--yes")
+	s.expect(0, "", "diff", wholeSite)
+}
+
+func TestUnreadableRepositoryStopsOnlyNewVolumes(t *testing.T) {
+	t.Parallel()
+
+	s := newWholeSite(t, 1)
+	file := s.Run("site export")
+	s.Must(os.Rename(filepath.Join(s.folder, "nas"), filepath.Join(s.folder, "unmounted")))
+
+	s.expect(0, "", "diff", file, "--exact")
+	s.expect(0, "", "apply", file, "--exact")
+	s.expect(0, "changed", "apply", "volumes: {own: {note: kept}}")
+	s.expect(1, "cannot be read now", "apply", "volumes: {new: {size: 16M, replicas: 1}}", "--yes")
+}
+
+var siteVolumes = flag.Int("site-volumes", 10, "how many volumes TestUnchangedFileOfManyVolumes has")
+
+// With -v and -site-volumes 1000, this test prints the times of a large site. It does not judge them.
+func TestUnchangedFileOfManyVolumes(t *testing.T) {
+	t.Parallel()
+
+	s := newFileSite(t, 1)
+	for i := range *siteVolumes {
+		s.CreateVolume(api.NewVolume{Name: fmt.Sprint("vm", i), Size: 1 << 20, Replicas: 1})
+	}
+
+	file := s.Run("site export")
+	for _, command := range []string{"diff", "apply"} {
+		began := time.Now()
+		plan, status := s.site(command, file)
+		t.Logf("site %s took %v for %d volumes", command, time.Since(began), *siteVolumes)
+
+		if status != 0 || plan.Changed || len(plan.Steps) < *siteVolumes {
+			t.Errorf("expected site %s to find each volume unchanged, got %d and %s", command, status,
+				describePlan(plan))
+		}
+	}
 }
 
 func TestFileNeverPutsAnEmptyVolumeInThePlaceOfData(t *testing.T) {

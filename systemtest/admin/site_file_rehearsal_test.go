@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -92,6 +93,37 @@ func TestRehearsalEndsNoSession(t *testing.T) {
 
 	if after := sessions(); len(before) == 0 || !slices.Equal(before, after) {
 		t.Errorf("expected the sessions %q to last, got %q", before, after)
+	}
+}
+
+func TestRehearsalLeavesNoRecordAndNeedsTheRoleOfItsCall(t *testing.T) {
+	t.Parallel()
+
+	s := newWholeSite(t, 1)
+
+	const removals = "format: 1\nvolumes: none\nschedules: none\nreceivers: none\nusers: {anna: {role: admin}}"
+
+	site := s.footprint()
+	s.expect(3, "reduces-protection", "diff", removals, "--exact", "--yes")
+
+	if after := s.footprint(); after != site {
+		t.Errorf("expected the site to stay\n%s\ngot\n%s", site, after)
+	}
+
+	audit := s.Run("audit list --json")
+	if strings.Contains(audit, "/v1/rehearsal") || strings.Contains(audit, "DELETE") {
+		t.Errorf("expected no trace of the rehearsal in the audit log, got %s", audit)
+	}
+
+	var reader struct{ Token string }
+	s.Must(json.Unmarshal([]byte(s.Run("token add review --role read-only --json")), &reader))
+
+	token := s.save("token", reader.Token)
+	plan, _ := s.site("diff", "format: 1\nvolumes: {own: {export: none}}", "--token-file", token)
+
+	got := describePlan(plan)
+	if !strings.Contains(got, "needs the role operator") || strings.Contains(got, "cuts-host") {
+		t.Errorf("expected a reader to get only the refusal of its role, got %s", got)
 	}
 }
 

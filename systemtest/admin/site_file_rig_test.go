@@ -74,8 +74,8 @@ func (s fileSite) expect(status int, words, command, text string, flags ...strin
 
 	plan, got := s.site(command, text, flags...)
 	if printed := describePlan(plan); got != status || !strings.Contains(printed, words) {
-		s.T.Fatalf("expected site %s %v to end with %d and to say %q, got %d and %s", command, flags, status, words, got,
-			printed)
+		s.T.Fatalf("expected site %s %v to end with %d and to say %q, got %d and %s", command, flags, status, words,
+			got, printed)
 	}
 }
 

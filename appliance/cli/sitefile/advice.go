@@ -36,7 +36,8 @@ func adviceIn(answer any) []string {
 		return []string{textIf(a.Former != "", "The leader keeps "+a.Former+
 			" until the hosts have moved, and you run pmsapp virtual-address finish.")}
 	case api.RemovedUser:
-		return []string{textIf(a.WasAdmin, "A former admin may know the admin token: pmsapp admin token --new ends it.")}
+		return []string{textIf(a.WasAdmin,
+			"A former admin may know the admin token: pmsapp admin token --new ends it.")}
 	}
 
 	return nil

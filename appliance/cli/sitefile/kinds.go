@@ -205,7 +205,8 @@ func receivers() *kind {
 		keys: []key{
 			{field: "form", parse: settings.OneOf(notify.Forms()...), isRequired: true},
 			{field: "url", parse: parseServer, isRequired: true}, secretFile("url"),
-			{field: "to", none: none}, {field: "from", none: none}, {field: "user", none: none}, optionalSecret("secret"),
+			{field: "to", none: none}, {field: "from", none: none}, {field: "user", none: none},
+			optionalSecret("secret"),
 			{field: "token_url", none: none}, {field: "client_id", none: none}, optionalSecret("refresh_token"),
 			{field: "ca", parse: parseCA, none: none},
 			{field: "least", parse: parseLevel, standard: notify.Warning.String()}, flag("weekly"),

@@ -79,7 +79,8 @@ func powerSupplies() *kind {
 		name: "ups", pattern: path{"nodes", anyName, "ups"}, isInfrastructure: true,
 		keys: []key{
 			{field: "name", isRequired: true}, {field: "user", none: none}, optionalSecret("password"),
-			{field: "feeds", parse: settings.OneOf(config.FeedsCluster, config.FeedsNode), standard: config.FeedsCluster},
+			{field: "feeds", parse: settings.OneOf(config.FeedsCluster, config.FeedsNode),
+				standard: config.FeedsCluster},
 			{field: "wait_seconds", alias: "wait", parse: wait, show: func(n string) string { return n + "s" }},
 		},
 		create: set, changes: []call{set},
@@ -110,7 +111,9 @@ func catalogCopies() *kind {
 
 	return &kind{
 		name: "catalog-copies", pattern: path{"catalog_copies"}, isInfrastructure: true,
-		keys:   []key{{field: "directory", none: none}, optionalSecret("url"), {field: "ca", parse: parseCA, none: none}},
+		keys: []key{
+			{field: "directory", none: none}, optionalSecret("url"), {field: "ca", parse: parseCA, none: none},
+		},
 		create: set, changes: []call{set},
 		remove: removal(func(ctx context.Context, c *api.Client, _ path) (api.CatalogCopies, error) {
 			return c.RemoveCatalogCopies(ctx, api.RemoveCatalogCopiesQuery{Reset: true})

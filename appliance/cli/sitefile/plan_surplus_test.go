@@ -110,9 +110,9 @@ func TestExportStatesEachKey(t *testing.T) {
 		// They never change.
 		[]string{"volume scratch", "volume logical_block", "share use", "share scratch", "repository passphrase_file"},
 		// The cluster describes a value wherever they apply.
-		[]string{"virtual-address source", "ups wait", "pool size", "pool reserve", "repository node", "repository key_id_file",
-			"repository secret_key_file", "repository lock_days", "repository verify_data", "volume replicas", "map lun",
-			"share replicas", "share owner", "share mode"},
+		[]string{"virtual-address source", "ups wait", "pool size", "pool reserve", "repository node",
+			"repository key_id_file", "repository secret_key_file", "repository lock_days", "repository verify_data",
+			"volume replicas", "map lun", "share replicas", "share owner", "share mode"},
 		// They come and go with another key.
 		[]string{"host chap_secret_file", "host mutual_secret_file", "export chap_secret_file", "receiver url_file"})
 

@@ -109,7 +109,8 @@ func TestPlanListsWhatTheFileLacks(t *testing.T) {
 	}
 
 	want := []Extra{{Kind: "timeouts", Key: "hold_timeout"}, {Kind: "host", Name: "esx1"},
-		{Kind: "export", Name: "vm2", Key: "initiators"}, {Kind: "map", Name: "vm1: esx1"}, {Kind: "share", Name: "docs"},
+		{Kind: "export", Name: "vm2", Key: "initiators"}, {Kind: "map", Name: "vm1: esx1"},
+		{Kind: "share", Name: "docs"},
 		{Kind: "share-rule", Name: "docs: 192.0.2.0/24"}, {Kind: "receiver", Name: "mail"}}
 	if diff := cmp.Diff(want, plan.Extras); diff != "" {
 		t.Errorf("the list differs (-want +got):\n%s", diff)

@@ -98,6 +98,8 @@ func (s *Step) dependsOn() (all []string) {
 		all = append(all, accessTopic(s.path[1]))
 	case "host":
 		addIf(isRemoval, lunTopic(s.path[1]))
+	case "node": // What a room protects depends on the rooms of the other nodes.
+		addIf(s.sets("room"), kindTopic(s.Kind))
 	case "host-timeouts":
 		all = append(all, kindTopic("timeouts"))
 	case "schedule":

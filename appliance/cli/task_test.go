@@ -82,3 +82,23 @@ func TestClusterWaitAwaitsOnlyCopiesThatCanGoOn(t *testing.T) {
 		}
 	}
 }
+
+func TestClusterWaitAwaitsARebuildThatTheLeaderDoesNotList(t *testing.T) {
+	blocked := []api.Task{{Kind: api.TaskResync, Volume: "vm1", Blocked: true}}
+
+	for _, c := range []struct {
+		places    []string
+		tasks     []api.Task
+		isAwaited bool
+	}{
+		{[]string{"node2"}, nil, true},
+		{[]string{"node2"}, blocked, false},
+		{nil, nil, false},
+	} {
+		v := api.Volume{Name: "vm1", Wanted: 2, Replicas: []api.Replica{{Node: "node1"}}, RebuildOn: c.places}
+
+		if got := unlistedRebuild(api.Status{Volumes: []api.Volume{v}}, c.tasks); (got != "") != c.isAwaited {
+			t.Errorf("expected %+v, got %q", c, got)
+		}
+	}
+}

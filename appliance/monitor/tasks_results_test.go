@@ -167,6 +167,9 @@ func TestChangedGoalIsNoSuccess(t *testing.T) {
 	}
 	move, rebuild := task.OfNodeMove(ids.Volume{1}, b.Node, a.Node), task.OfRebuild(on(2, ""))
 
+	moving := on(1, "", a, b)
+	moving.InSync, moving.Leaving = []catalog.Place{a}, []catalog.LeavingReplica{{Node: a.Node, For: b.Node}}
+
 	began := time.Unix(1000, 0)
 	scrubbed := on(1, "", a)
 	scrubbed.Scrub = &catalog.ScrubReport{Began: began.Add(time.Hour)}
@@ -177,6 +180,7 @@ func TestChangedGoalIsNoSuccess(t *testing.T) {
 		now  catalog.Volume
 		want task.State
 	}{
+		"the replica is being copied":   {move, moving, task.Running},
 		"the replica has moved":         {move, on(1, "", b), api.TaskDone},
 		"the old replica stays":         {move, on(2, "", a, b), api.TaskCancelled},
 		"the replica is rebuilt":        {rebuild, on(2, "", a, b), api.TaskDone},

@@ -25,7 +25,8 @@ func volumeOutcome(st *catalog.State, ref task.Ref) (t task.Task) {
 	case api.TaskResync:
 		isAwaited := slices.ContainsFunc(v.Leaving, func(l catalog.LeavingReplica) bool { return l.For == node })
 		from := ids.Node(ref.ID(2))
-		isWanted := stays && (!catalog.HasNode(v.Replicas, from) || v.Leaves(from))
+		_, isLeaving := v.LeaveOf(from)
+		isWanted := stays && (isLeaving || !catalog.HasNode(v.Replicas, from))
 		hasLeft := !isAwaited && !catalog.HasNode(v.Replicas, from)
 
 		t = task.Of(stays && catalog.HasNode(v.InSync, node) && hasLeft, isWanted)
@@ -41,7 +42,7 @@ func volumeOutcome(st *catalog.State, ref task.Ref) (t task.Task) {
 	case task.Rebuild:
 		wanted, err := strconv.Atoi(ref.Part(1))
 		isWanted := err == nil && v.Wanted >= wanted
-		isWhole := len(v.InSync) >= wanted && len(v.InSync) == len(v.Replicas)
+		isWhole := v.MissingReplicas() == 0 && len(v.InSync) == len(v.Replicas)
 		kind, t = api.TaskResync, task.Of(isWanted && isWhole, isWanted)
 	case task.ClassMove:
 		isWanted := ref.Key == task.OfClassMove(v)

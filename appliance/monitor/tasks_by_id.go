@@ -110,13 +110,19 @@ func (l TaskList) cancel(ctx context.Context, request, id string) error {
 		return api.Errorf(api.ErrConflict, "", "the %s cannot be cancelled: %s", t.Title, whyUnstoppable(t.Kind))
 	}
 
+	// The catalog does not tell a cancelled maintenance from a finished one, so no other result may come first.
+	if t.Kind == api.TaskMaintenance {
+		l.Settling.Lock()
+		defer l.Settling.Unlock()
+	}
+
 	stop := *t.Stop
 	stop.Request = requests.Step(request, "stop")
 	if err := api.Relay(ctx, stop); err != nil {
 		return err
 	}
 
-	// Some work first completes its present step. The end of a maintenance would otherwise count as its success.
+	// Some work first completes its present step, and gets its result then.
 	st := l.State()
 	r, _ := st.Tasks.Newest(t.ID)
 	if r.ID == "" || !l.judge(st)(task.Ref{Key: r.Key, Began: r.Began}).Ended {

@@ -39,6 +39,19 @@ func (f Finder) WhenServed(ctx context.Context, v catalog.Volume) catalog.Volume
 	return v
 }
 
+// closeLimit is how long a call waits until a volume whose mirror was closed has been examined again.
+const closeLimit = 15 * time.Second
+
+// CloseIfUnreachable prepares a volume for being given up. If its mirror is open although no in-sync replica is in
+// reach, it closes the mirror, and waits until the leader has examined the volume again. Otherwise it does nothing.
+func (f Finder) CloseIfUnreachable(ctx context.Context, id ids.Volume) {
+	if f.Controller.CloseUnreachable(ctx, id) != nil {
+		return
+	}
+
+	await.Within(ctx, closeLimit, func() bool { return f.Controller.VolumeStatus(id).State != controller.TakingOver })
+}
+
 // serverOf returns the node that serves a volume, or zero if no node does.
 func (f Finder) serverOf(v ids.Volume) ids.Node {
 	st := f.Cluster.State()

@@ -13,7 +13,7 @@ type RepairQuery struct {
 	ID        string `query:"id"`        // the id that the pool or the node had when the repair began
 	Known     string `query:"known"`     // the nodes that the cluster had then, with commas between them
 	Role      string `query:"role"`      // the role that the node had then
-	Survivors string `query:"survivors"` // the nodes that are stopped for a forced quorum, with commas between them
+	Survivors string `query:"survivors"` // none: a forced quorum does not wait for the survivors that were stopped
 }
 
 // Repair says where a repair stands. Its texts are for people, and may change.

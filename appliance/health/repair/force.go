@@ -2,7 +2,6 @@ package repair
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
@@ -66,8 +65,10 @@ func (p *plan) formerNodes() []string {
 func (p *plan) addForce() {
 	r := p.Recovery()
 
-	// A survivor that is stopped cannot be told from a missing node, so the client has to remember it.
-	survivors := slices.Compact(slices.Sorted(slices.Values(append(split(p.query.Survivors), r.Others...))))
+	// A survivor of an earlier forced quorum that has never rejoined is not one of this.
+	survivors := p.nodesWhere(func(n health.Node) bool {
+		return n.State != health.NotJoined && slices.Contains(slices.Concat(p.Survivors, r.Others), n.Name)
+	})
 	missing := slices.DeleteFunc(r.Missing, func(name string) bool { return slices.Contains(survivors, name) })
 	start := "Start the missing nodes if you can: no data is lost, and this repair ends by itself."
 
@@ -86,7 +87,7 @@ func (p *plan) addForce() {
 	}
 
 	p.Title = "Force quorum without " + listed(missing)
-	p.Choices["id"], p.Choices["survivors"] = p.Self.String(), strings.Join(survivors, ",")
+	p.Choices["id"] = p.Self.String()
 
 	if len(survivors) > 0 {
 		p.add(step{Title: "Stop the other survivors", Done: len(r.Others) == 0, Waits: "Waiting for them to stop …",
@@ -103,9 +104,30 @@ func (p *plan) addForce() {
 		"Otherwise "+r.Chosen+" goes on with the replicas that it has.")
 }
 
+// noSurvivors is the choice by which an admin goes on without the survivors that do not start.
+const noSurvivors = "none"
+
+// stoppedSurvivors returns the survivors that have yet to rejoin.
+func (p *plan) stoppedSurvivors() []string {
+	return slices.DeleteFunc(p.formerNodes(), func(name string) bool { return !slices.Contains(p.Survivors, name) })
+}
+
+// warnOfSurvivors adds a warning to a step that accepts a loss, if a stopped survivor may have the data.
+func (p *plan) warnOfSurvivors(s *step) {
+	stopped := p.stoppedSurvivors()
+	if len(stopped) > 0 {
+		s.Warnings = append(s.Warnings, "First start "+listed(stopped)+", which survived and may have the newest "+
+			`data. The guide "Force quorum" has the steps.`)
+	}
+}
+
 // addRejoin adds the step for the survivors that were stopped, and for all other former nodes that run.
 func (p *plan) addRejoin() {
-	awaited := split(p.query.Survivors)
+	var awaited []string
+	if p.query.Survivors != noSurvivors {
+		awaited = p.stoppedSurvivors()
+	}
+
 	for _, n := range p.Former {
 		if n.Presence != lineage.Silent {
 			awaited = append(awaited, n.Name)
@@ -117,7 +139,7 @@ func (p *plan) addRejoin() {
 	p.add(step{Title: "Start the other survivors, and let them rejoin", Done: len(waiting) == 0, Form: "rejoin",
 		Command: "pmsapp node rejoin NODE",
 		Manual:  typeOn(waiting, "systemctl start pmsapp"),
-		Buttons: []api.Button{button("Go on without those that do not start", "", choices{"survivors": ""})}})
+		Buttons: []api.Button{button("Go on without those that do not start", "", choices{"survivors": noSurvivors})}})
 }
 
 func typeOn(nodes []string, command string) []api.ManualStep {
@@ -151,6 +173,7 @@ func (p *plan) addLostVolumes(names []string) {
 	s := p.add(step{Title: "Decide on the unavailable volumes", Command: "pmsapp volume force VOLUME"},
 		"No in-sync replica of "+listed(names)+" is available. Bring its node or disk back if you can. Otherwise go "+
 			"on with an older replica, or give the volume up.")
+	p.warnOfSurvivors(s)
 
 	for _, name := range names[:min(len(names), humanize.MostNamed)] {
 		s.Buttons = append(s.Buttons, button("Decide on "+name+"…", "force", choices{"volume": name}))
@@ -168,13 +191,14 @@ func (p *plan) forceReplica() {
 		return
 	}
 
-	p.add(step{Title: "Choose the replica", Done: q.Node != "", Chosen: q.Pool + " on " + q.Node, Form: "pick-replica",
-		Buttons: []api.Button{
+	s := p.add(step{Title: "Choose the replica", Done: q.Node != "", Chosen: q.Pool + " on " + q.Node,
+		Form: "pick-replica", Buttons: []api.Button{
 			button("Restore a backup…", "restore", choices{"volume": v.Name}),
 			button("Give the volume up…", "withdraw", choices{"volume": v.Name}),
 		}},
 		"If the missing node or disk can come back, bring it back instead: then nothing is lost. If no replica can be "+
 			"used, restore a backup, or give the volume up.")
+	p.warnOfSurvivors(s)
 
 	p.add(step{Title: "Accept the loss", Form: "force-replica",
 		Buttons: []api.Button{button("Choose another replica", "", choices{"node": "", "pool": ""})}},

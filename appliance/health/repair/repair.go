@@ -18,6 +18,8 @@ type Facts struct {
 	Warnings []warning.Warning
 	// FormsCluster says that this node has been told to form a new cluster, and has not adopted its replicas yet.
 	FormsCluster bool
+	// Survivors has the other nodes that have answered this one after the quorum was lost.
+	Survivors []string
 }
 
 type (

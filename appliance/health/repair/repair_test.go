@@ -2,12 +2,15 @@ package repair
 
 import (
 	"errors"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -150,5 +153,69 @@ func TestEachRepairHasANextStepOnANodeThatKnowsNothing(t *testing.T) {
 	_, err := Plan(f, "other", q)
 	if !errors.Is(err, api.ErrNotFound) {
 		t.Errorf("expected that an unknown repair is not found, got %v", err)
+	}
+}
+
+func nextStep(t *testing.T, s *site, repair string, q api.RepairQuery) api.RepairStep {
+	t.Helper()
+
+	r, err := Plan(s.Facts, repair, q)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	return r.Steps[r.Next]
+}
+
+func TestForcedQuorumWaitsForAStoppedSurvivorWithoutAnyChoice(t *testing.T) {
+	s := newSite()
+	s.State.Ancestors, s.Survivors = []catalog.Ancestor{{}}, []string{"b"}
+	s.Nodes[1].State, s.Nodes[2].State = health.NotJoined, health.NotJoined
+	s.Volumes = []health.Volume{{Name: "vm1", Restored: true}}
+
+	got := nextStep(t, s, "go-alone", api.RepairQuery{})
+	if got.Form != "rejoin" || got.Manual[0].Text != "On b, type:" {
+		t.Errorf("expected the step that starts b, got %+v", got)
+	}
+
+	got = nextStep(t, s, "go-alone", api.RepairQuery{Survivors: got.Buttons[0].Choices["survivors"]})
+	if got.Title != "Decide on the unavailable volumes" || len(got.Warnings) != 1 {
+		t.Errorf("expected the decision with a warning about b, got %+v", got)
+	}
+
+	s.Nodes[1].State = health.Alive
+	got = nextStep(t, s, "go-alone", api.RepairQuery{})
+	if got.Title != "Decide on the unavailable volumes" || len(got.Warnings) != 0 {
+		t.Errorf("expected the decision without a warning once b has rejoined, got %+v", got)
+	}
+}
+
+func TestOnlyNodesThatJoinedAfterTheFailureAreOfferedAsTheNewMachine(t *testing.T) {
+	failure := time.Unix(1e9, 0)
+	offline := catalog.Alarm{Kind: string(warning.NodeOffline.Kind), Subject: `"node" "c" "" ""`, Since: failure}
+
+	s := newSite()
+	s.join("d", 4)
+	s.State.Alarms = map[string]catalog.Alarm{offline.Key(): offline}
+	s.State.Events = []catalog.Event{
+		{Kind: string(event.JoinTokenUsed), Node: ids.Node{2}, Time: failure.Add(-time.Minute)},
+		{Kind: string(event.JoinTokenUsed), Node: ids.Node{4}, Time: failure.Add(time.Minute)},
+	}
+
+	for state, want := range map[health.NodeState][]string{
+		health.Dead:      {"d is the new machine", "Remove c…"},
+		health.Alive:     {"Remove c…"},
+		health.NotJoined: {"Remove c…"},
+	} {
+		s.Nodes[2].State = state
+
+		var got []string
+		for _, b := range nextStep(t, s, "replace-node", api.RepairQuery{Node: "c"}).Buttons {
+			got = append(got, b.Label)
+		}
+
+		if !slices.Equal(got, want) {
+			t.Errorf("old node in state %d: expected the buttons %q, got %q", state, want, got)
+		}
 	}
 }

@@ -7,8 +7,10 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/erasure/lastcopy"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -147,27 +149,30 @@ func (p *plan) addJoin(old, by health.Node) {
 	if len(p.Nodes) >= catalog.MaxNodes && len(p.formerNodes()) == 0 {
 		s.Warnings = []string{"The cluster has as many nodes as are allowed, so " + old.Name +
 			" has to leave before a new machine can join."}
-		s.Buttons = []api.Button{button("Remove "+old.Name+"…", "remove-node", choices{"node": old.Name})}
 	}
 
-	for _, name := range p.nodesWhere(func(n health.Node) bool { return p.canSucceed(n, old) }) {
+	for _, name := range p.nodesWhere(func(n health.Node) bool { return p.isNewMachine(n, old) }) {
 		s.Buttons = append(s.Buttons, button(name+" is the new machine", "", choices{"by": name}))
+	}
+
+	if old.Name != "" {
+		s.Text = append(s.Text, "If no further machine is to join, remove "+old.Name+" instead. The other nodes then "+
+			"get its replicas, as far as they can.")
+		s.Buttons = append(s.Buttons, button("Remove "+old.Name+"…", "remove-node", choices{"node": old.Name}))
 	}
 }
 
-// canSucceed tells whether n could take the place of old. It cannot if it has replicas of all its volumes already.
-func (p *plan) canSucceed(n, old health.Node) bool {
-	held, lacking := 0, 0
-	for _, v := range p.State.Volumes {
-		if catalog.HasNode(v.Replicas, old.ID) {
-			held++
-			if !catalog.HasNode(v.Replicas, n.ID) {
-				lacking++
-			}
-		}
+// isNewMachine tells whether n has joined since old went offline, and can take its place. After a forced quorum no node
+// counts, because the survivors join with tokens, too.
+func (p *plan) isNewMachine(n, old health.Node) bool {
+	offline := warning.NodeOffline.Since(warning.Node(old.Name), p.State)
+	if old.State != health.Dead || offline.IsZero() || n.Role != old.Role || n.State != health.Alive || n.Draining {
+		return false
 	}
 
-	return n.ID != old.ID && n.Role == old.Role && n.State == health.Alive && !n.Draining && (held == 0 || lacking > 0)
+	return slices.ContainsFunc(p.State.Events, func(e catalog.Event) bool {
+		return e.Kind == string(event.JoinTokenUsed) && e.Node == n.ID && e.Time.After(offline)
+	})
 }
 
 // addReplacement adds the steps that a disk and a node have in common. The parameter isThere says that the catalog

@@ -156,6 +156,7 @@ func (d *badDay) replacesDeadNode() {
 func (d *badDay) replacesPartner() {
 	old := d.Nodes[d.partner].Name
 	d.isAt("Let the new machine join")
+	d.until("no old node as the new machine", `!document.body.innerText.includes('is the new machine')`)
 	d.look("waiting for the new machine")
 
 	added, err := d.Add()

@@ -150,7 +150,10 @@ func (o office) searchesEachKind() {
 		{"snapshot erp", "Snapshot all disks…", "Snapshot of guest 104"},
 		{"replace disk", "Replace a disk", "Choose the"}, {"disk failed", "Replace a disk", "Choose the"},
 		{"a drive has died", "Replace a disk", "Choose the"}, {"node failed", "Replace a node", "Choose the"},
-		{"pool is full", "Free up space in a pool", "Choose the"}} {
+		{"pool is full", "Free up space in a pool", "Choose the"},
+		{"noop", "Failover", "Timeouts of single hosts"}, {"login timeout", "Failover", "Timeouts of single hosts"},
+		{"chap", "Hosts", "Add a host"}, {"clone vm1", "Copy…", "vm1"}, {"grow vm1", "Resize…", "Resize vm1"},
+		{"rebalance", "Rebalance…", "Nothing to move"}} {
 		o.searches(c[0], c[1])
 		o.pressesEnter()
 		o.sees(c[2])

@@ -28,12 +28,21 @@ func TestGuideLeadsTwoOfFourNodesToAllTheirVolumes(t *testing.T) {
 	o.press("Force quorum…")
 	o.sees("On node2, type:")
 	o.look("stopping the other survivor")
-	o.Must(o.Terminate(1, wait))
+	o.runsShownCommand(1, "")
 
+	o.isAt("Force quorum")
 	o.formsNewCluster()
-
 	o.isAt("Start the other survivors, and let them rejoin")
-	o.Must(o.Start(1))
+
+	// The address of the guide is lost, as after another login.
+	o.guide("Force an older replica")
+	o.picks("vm1")
+	o.sees("First start node2, which survived")
+	o.guide("Force quorum")
+	o.isAt("Start the other survivors, and let them rejoin")
+	o.sees("On node2, type:")
+	o.look("waiting for the other survivor")
+	o.runsShownCommand(1, "")
 	o.press("Rejoin node2…")
 	o.press("Rejoin node2")
 

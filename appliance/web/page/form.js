@@ -23,7 +23,7 @@ import { withLinks } from './manual_links.js'
  *
  * - send(values) returns the change as {method, path, body}, or a list of changes that can all be repeated.
  * - run(values) takes the place of send if the form makes its calls itself. It returns the answer.
- * - cli(values) returns the same change as a command.
+ * - cli(values) returns the same change as a command. Only a login has none.
  * - more(error, values) returns what to add to an error, or a promise of it.
  * - effects(values) returns texts on what else the change does. If there are any, they are shown, and the change is sent
  *   when the button is pressed again.
@@ -50,7 +50,7 @@ export function form(f) {
     for (const x of fields) rows[x.name].hidden = !shows(x, values)
     for (const x of fields) if (x.type === 'size') inputs[x.name].asRead.textContent = sizeAsRead(values[x.name])
     for (const x of fields) if (x.propose) offer(x, inputs[x.name], read)
-    command.textContent = runnable(cli(values))
+    command.textContent = runnable(cli?.(values))
   }
   for (const x of fields) {
     inputs[x.name] = control(x, `${key}-${x.name}`)
@@ -64,7 +64,7 @@ export function form(f) {
   }
   const submit = h('button', { type: 'submit', class: danger ? 'danger' : 'main' }, button)
   const e = h('form', { 'data-keep': key, novalidate: true, autocomplete: 'off' }, Object.values(rows), said,
-    h('div', { class: 'end' }, submit, h('details', { class: 'cli' }, h('summary', {}, 'As a command'), command)))
+    h('div', { class: 'end' }, submit, cli && h('details', { class: 'cli' }, h('summary', {}, 'As a command'), command)))
   if (f.ready) {
     submit.disabled = true
     f.ready.finally(() => {

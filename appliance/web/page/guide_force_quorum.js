@@ -1,9 +1,11 @@
 // @ts-check
 // The forms of the guide "Force quorum", and the guide "Find nodes at new addresses".
 import { h } from './dom.js'
+import { id, once } from './api.js'
 import { count, shell } from './format.js'
-import { table, whenLoaded } from './parts.js'
+import { line, table, whenLoaded } from './parts.js'
 import { form } from './form.js'
+import { logins } from './login.js'
 import { note, previewed, shortList, waitingNote, healthFingerprint } from './guide.js'
 import { sheetNeededWarning } from './encryption_sheet.js'
 import { actionButtons } from './warning_remedies.js'
@@ -28,7 +30,27 @@ export const checklist = (...texts) => texts.filter(Boolean).map((label, i) => (
   check: (/** @type {boolean} */ isTicked) => isTicked ? '' : 'Make sure of this first.' }))
 
 /** @type {(s: Status, anew: boolean) => any} */
-const forceQuorumForm = (s, anew) => whenLoaded(previewed('/v1/cluster/alone', { anew, partly: true }, healthFingerprint(s)), (/** @type {Alone} */ plan) => {
+function forceQuorumForm(s, anew) {
+  const answer = previewed('/v1/cluster/alone', { anew, partly: true }, healthFingerprint(s))
+
+  return answer?.refused?.code === 'no-leader' ? tokenForm() : whenLoaded(answer, plan => confirmationForm(plan, anew))
+}
+
+/** tokenForm lets a user go on with a token that the node can check without a leader. The guide stays open. */
+const tokenForm = () => [
+  note('busy', 'Without a quorum, your rights cannot be checked. Paste the admin token, or what this command prints on this node. On an appliance, log in to the console as "token".'),
+  line('cat /var/lib/pmsapp/node.token'),
+  form({
+    key: 'quorum-token', button: 'Continue with the token', fields: [{ name: 'token', label: 'Token', type: 'password' }],
+    run: async (/** @type {Values} */ f) => {
+      await once('POST', '/session', { token: f.token.replace(/[\s>"']/g, '') }, id())
+      logins.postMessage('')
+      location.reload()
+    },
+  })]
+
+/** @type {(plan: Alone, anew: boolean) => any} */
+function confirmationForm(plan, anew) {
   const others = shortList(plan.others?.map(n => n.name) ?? [plan.without]), partly = !!plan.waiting
 
   return [plan.loss && note('bad', plan.loss),
@@ -42,7 +64,7 @@ const forceQuorumForm = (s, anew) => whenLoaded(previewed('/v1/cluster/alone', {
       send: () => ({ path: '/v1/cluster/alone', body: { anew, other_is_off: true, partly } }),
       cli: () => `pmsapp cluster force-quorum${anew ? ' --new-cluster' : ''}${partly ? ' --partial' : ''}`,
     })]
-})
+}
 
 /** @param {ForcedAll} plan */
 function forceAllForm({ agreed, absent }) {

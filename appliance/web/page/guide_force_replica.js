@@ -8,14 +8,15 @@ import { form, typed } from './form.js'
 import { note, pickStep, previewed, healthFingerprint } from './guide.js'
 import { saveChoicesWhenDone, opens } from './guide_links.js'
 import { checklist } from './guide_force_quorum.js'
+import { isAvailable } from './volume_columns.js'
 import { nameOf } from './volume_owners.js'
 
 /** @import { Forced, ForceReplica } from '../api_types.js' */
 /** @import { Choices, Forms, Guide, Status, Values } from './guide.js' */
 
 /** @type {(s: Status, picked?: string) => import('./guide.js').Step} */
-const pickUnavailableVolume = (s, picked) => pickStep('Choose the volume', picked, () => s.volumes.filter(x => !x.served).map(x => ({
-  choices: { volume: x.name }, title: nameOf(x), detail: x.reason })), 'All volumes are available.')
+const pickUnavailableVolume = (s, picked) => pickStep('Choose the volume', picked, () => s.volumes.filter(x => !x.served || !isAvailable(x)).map(x => ({
+  choices: { volume: x.name }, title: nameOf(x), detail: x.reason || x.holding })), 'All volumes are available.')
 
 /** @param {string} [text] */
 const dangerNote = text => text ? note('bad', capital(text)) : ''

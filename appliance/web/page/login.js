@@ -7,6 +7,9 @@ import { manualLink } from './manual_links.js'
 /** logo is the address of the product's sign. */
 export const logo = new URL('./icon.svg', import.meta.url).href
 
+/** logins tells the other tabs who has logged in. They share the cookie, and would otherwise go on under that session. */
+export const logins = new BroadcastChannel('logins')
+
 const field = (id, label, props, hint) => h('div', { class: 'field' }, h('label', { for: id }, label),
   h('input', { id, name: id, ...props, 'aria-describedby': `${id}-hint` }), h('span', { class: 'hint', id: `${id}-hint` }, hint))
 

@@ -4,7 +4,7 @@ import { expect, known, leave, start, stop } from './store.js'
 import { ahead, session, status } from './prefetch.js'
 import { pages, productAndCluster, sentence } from './parts.js'
 import { notice, showUntilRemoved } from './form.js'
-import { login, logo } from './login.js'
+import { login, logins, logo } from './login.js'
 import { under, views } from './views.js'
 import { currentChoices, guidesOfNodes } from './guide_links.js'
 import { isLoaded, later, loadAll } from './view_loader.js'
@@ -24,8 +24,6 @@ let isLeaving = false
 /** @type {(who: {name: string, role: string}) => string} */
 const identityOf = who => `${who.role} ${who.name}`
 
-// All tabs share the cookie, so a hidden tab would otherwise go on under the next user's session.
-const logins = new BroadcastChannel('logins')
 logins.onmessage = ({ data }) => {
   if (owner && data !== owner) forgetUser()
 }

@@ -19,6 +19,7 @@ import { catalogCopies } from './catalog_copies.js'
 import { compareCatalogs } from './catalog_compare.js'
 import { cables } from './direct_cables.js'
 import { classSpace } from './pool_classes.js'
+import { rebalanceButton } from './pool_rebalance.js'
 import { poolTable } from './pool_table.js'
 import { withWarnings } from './status_colors.js'
 import { ownWarnings } from './subject_warnings.js'
@@ -36,7 +37,7 @@ export function nodes() {
   return page({
     title: 'Nodes and pools', href: '#/nodes',
     toolbar: [withSign('plus', opens('Add a disk…', 'add-disk', {}, true)), opens('Add a node…', 'add-node'), press('Shut down cluster…', shutDown, true, 'POST /v1/cluster/shutdown')],
-    menu: s.nodes.length > 1 ? [opens('Rolling restart of all hosts…', 'restart-all'), opens('Transfer leadership…', 'hand-over'), compareCatalogs()] : [],
+    menu: s.nodes.length > 1 ? [opens('Rolling restart of all hosts…', 'restart-all'), opens('Transfer leadership…', 'hand-over'), rebalanceButton(), compareCatalogs()] : [],
     notes: [s.maintenance && note('busy', s.maintenance.text), upgrade(s), ownWarnings(s.nodes.flatMap(n => n.alerts ?? []).filter(a => a.level !== 'info'), s)],
     tabs: [
       { name: 'Summary', show: () => [nodeTable(s), poolTable(s, s.nodes), updates(s, s.nodes)] },

@@ -12,6 +12,7 @@ import { guestActions } from './guest.js'
 import { nodeActions, nodeState } from './nodes.js'
 import { poolActions } from './pool_table.js'
 import { repositoryActions, repositoryHref } from './repository_views.js'
+import { rebalanceButton } from './pool_rebalance.js'
 import { allSchedules } from './schedules.js'
 import { places } from './search_places.js'
 import { volumeActions } from './volume_actions.js'
@@ -57,7 +58,7 @@ export function findEntries(query) {
 
   return {
     'In this cluster': best(all, words),
-    'Actions': best([...ownActions, ...pageActions(), ...guideEntries(), ...ownActions.length ? [] : volumeActionsNamed(all, words)], words),
+    'Actions': best([...ownActions, ...pageActions(), ...clusterActions(), ...guideEntries(), ...ownActions.length ? [] : volumeActionsNamed(all, words)], words),
     'Pages': best(places.map(({ name, href, keywords }) => ({ title: name, keywords, sign: 'right', open: goTo(href) })), words),
   }
 }
@@ -110,16 +111,22 @@ function guests(s) {
   })
 }
 
+/** @type {Record<string, string>} has other words for actions, by the texts of their buttons. */
+const synonyms = { 'Resize…': 'grow extend expand enlarge', 'Copy…': 'clone duplicate' }
+
+const clusterActions = () => actionsOf({ title: 'Nodes and pools', sign: 'disk', open: goTo('#/nodes'), actions: () => [rebalanceButton()] })
+
 /** @type {(subject: Entry) => Entry[]} */
 const actionsOf = subject => controlsIn(Object.values(subject.actions?.() ?? {})).map(control =>
-  ({ title: control.textContent ?? '', detail: subject.title, keywords: subject.detail, sign: subject.sign, open: () => control.click() }))
+  ({ title: control.textContent ?? '', detail: subject.title, keywords: `${subject.detail ?? ''} ${synonyms[control.textContent ?? ''] ?? ''}`,
+    sign: subject.sign, open: () => control.click() }))
 
 /**
  * volumeActionsNamed answers a query such as "resize", which names no subject, with the first volumes and shares.
  * @type {(all: Entry[], words: string[]) => Entry[]}
  */
 const volumeActionsNamed = (all, words) => all.filter(x => x.isUnowned).slice(0, maxInGroup).flatMap(actionsOf)
-  .filter(action => action.title.toLowerCase().includes(words[0]))
+  .filter(action => `${action.title} ${synonyms[action.title] ?? ''}`.toLowerCase().includes(words[0]))
 
 /** @type {() => Entry[]} */
 const guideEntries = () => [...guides].filter(([name]) => name !== 'warning' && may(callOfGuide(name))).map(([name, guide]) =>

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
@@ -26,7 +27,7 @@ const (
 )
 
 func TestCallsAreRefusedIfAndOnlyIfTheyDoHarm(t *testing.T) {
-	const sites, trialsInATurn = 3, 6
+	const sites, trialsInATurn = 3, 3
 
 	trials := trialsMatching(t, *chosen)
 	if *chosen == "" {
@@ -39,30 +40,36 @@ func TestCallsAreRefusedIfAndOnlyIfTheyDoHarm(t *testing.T) {
 	}
 	close(waiting)
 
-	for range min(sites, len(trials)/trialsInATurn+1) {
+	for range min(sites, max(len(trials)/trialsInATurn, 1)) {
 		t.Run("worker", func(t *testing.T) {
 			t.Parallel()
 
 			for first := range waiting {
-				t.Run("site", func(t *testing.T) { runUntilSpent(t, first, waiting) })
+				var s *site
+
+				t.Run("site", func(t *testing.T) {
+					s = newSite(t, *otherProgram)
+					s.runUntilSpent(t, first, waiting)
+				})
+
+				if s == nil { // The next one would fail in the same way.
+					return
+				}
 			}
 		})
 	}
 }
 
-// runUntilSpent builds a site, and runs trials until one of them leaves it unfit for the next.
-func runUntilSpent(t *testing.T, first trial, waiting <-chan trial) {
-	s := newSite(t, *otherProgram)
-
+// runUntilSpent runs trials until one of them leaves the site unfit for the next.
+func (s *site) runUntilSpent(t *testing.T, first trial, waiting <-chan trial) {
 	for x, exists := first, true; exists; x, exists = <-waiting {
-		isComplete := false
+		t.Run(x.name, func(t *testing.T) { s.run(t, x, func(finding string) { t.Error(finding) }) })
 
-		t.Run(x.name, func(t *testing.T) {
-			s.run(t, x, func(finding string) { t.Error(finding) })
-			isComplete = true
-		})
+		if !s.isSpent {
+			s.cleanUp(x)
+		}
 
-		if s.isSpent || !isComplete {
+		if s.isSpent {
 			return
 		}
 	}
@@ -73,11 +80,15 @@ func runUntilSpent(t *testing.T, first trial, waiting <-chan trial) {
 func (s *site) judge(x step) {
 	report := func(format string, args ...any) { s.report(fmt.Sprintf(format, args...) + "\n" + x.String()) }
 
-	status := s.settle()
-	before := s.measure(status, patience)
+	began, leader := time.Now(), s.status().Leader
+	if s.latest == nil {
+		s.latest = new(s.measure(s.settle()))
+	}
+
+	before := *s.latest
 
 	refusals, rejection := s.callAndAccept(x, func() {
-		if losses := before.lossesIn(s.measure(s.settle(), patience)); len(losses) > 0 {
+		if losses := before.lossesIn(s.measure(s.settle())); len(losses) > 0 {
 			report("expected the refusal to change nothing, got %v", losses)
 		}
 	})
@@ -86,7 +97,7 @@ func (s *site) judge(x step) {
 	}
 
 	if x.has("hands-over") {
-		s.awaitStatus(patience, func(now api.Status) bool { return now.Leader != status.Leader })
+		s.awaitStatus(patience, func(now api.Status) bool { return now.Leader != leader })
 	}
 
 	mayCut := refusals[api.CutsHost] != "" || x.has(unasked)
@@ -95,12 +106,13 @@ func (s *site) judge(x step) {
 	if x.has("shuts-down") {
 		after = s.measureAfterShutdown(before)
 	} else {
-		after = s.probe(rejection == nil, mayCut, report)
+		after = s.probe(mayCut, x.isLastCall || mayCut, report)
 	}
 
+	s.namedHosts = nil
 	losses := before.lossesIn(after)
-	s.T.Logf("%s: refused as %v, rejected: %v, worse: %v", x, slices.Sorted(maps.Keys(refusals)), rejection,
-		slices.Sorted(maps.Keys(losses)))
+	s.T.Logf("%s: refused as %v, rejected: %v, worse: %v (%.1fs)", x, slices.Sorted(maps.Keys(refusals)), rejection,
+		slices.Sorted(maps.Keys(losses)), time.Since(began).Seconds())
 
 	var needed []string // the exceptions
 
@@ -131,6 +143,9 @@ func (s *site) judge(x step) {
 func (s *site) callAndAccept(x step, afterRefusal func()) (refusals map[api.HarmKind]string, rejection *api.Error) {
 	refusals = map[api.HarmKind]string{}
 
+	var named []string
+	defer func() { s.namedHosts = named }()
+
 	for {
 		accepted := slices.Collect(maps.Keys(refusals))
 
@@ -147,6 +162,7 @@ func (s *site) callAndAccept(x step, afterRefusal func()) (refusals map[api.Harm
 
 		for _, h := range rejection.Harms {
 			refusals[h.Kind] += h.Text + ". "
+			named = append(named, h.Hosts...)
 		}
 
 		if len(refusals) == len(accepted) {
@@ -158,28 +174,35 @@ func (s *site) callAndAccept(x step, afterRefusal func()) (refusals map[api.Harm
 }
 
 // probe measures the site after a call, and checks the headline.
-func (s *site) probe(isCarriedOut, mayCut bool, report func(string, ...any)) measurement {
+func (s *site) probe(mayCut, handsOver bool, report func(string, ...any)) measurement {
 	limit := patience
 	if mayCut {
-		limit = briefly
+		limit = 3 * briefly
 	}
 
 	status := s.settle()
-	m := s.measure(status, limit)
-	if !isCarriedOut {
-		return m
-	}
+	m := s.measure(status)
 
 	// The nodes report new sessions with a delay.
 	weak := weakPoints(status)
 	isAnyHostCutOff := len(s.cutOff) > 0
-	hasLoneHost := slices.ContainsFunc(slices.Collect(maps.Values(s.hosts)), func(h host) bool { return !h.canFollow() })
+	isLone := func(h host) bool { return !h.canFollow() }
+	hasLoneHost := slices.ContainsFunc(slices.Collect(maps.Values(s.hosts)), isLone)
 
 	if len(weak) == 0 && !isAnyHostCutOff && !hasLoneHost && status.Safety.Claim != api.ClaimNothingStops {
-		status = s.awaitStatus(3*limit, func(now api.Status) bool { return now.Safety.Claim == api.ClaimNothingStops })
+		status = s.awaitStatus(limit, func(now api.Status) bool { return now.Safety.Claim == api.ClaimNothingStops })
 	}
 
-	weak = append(weak, s.handOver(m, limit)...)
+	if handsOver {
+		s.handOver()
+	}
+
+	weak = append(weak, s.logInAgain(m)...)
+
+	s.latest = nil
+	if len(s.cutOff) == 0 {
+		s.latest = &m
+	}
 
 	// The headline may still speak for a host that has just lost its volume.
 	isOptimistic := status.Safety.Claim == api.ClaimNothingStops

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -40,7 +41,7 @@ func (m measurement) note(f fact, holds bool) {
 func writes(host string) fact { return fact{lossIs: api.CutsHost, what: host + " writes"} }
 
 func follows(host string) fact {
-	return fact{lossIs: api.CutsHost, what: host + " logs in and writes after a hand-over"}
+	return fact{lossIs: api.CutsHost, what: host + " logs in again, and writes"}
 }
 
 // lossesIn describes what is worse in a later measurement. A deleted volume needs no protection.
@@ -80,8 +81,12 @@ func (s *site) awaitStatus(limit time.Duration, accepts func(api.Status) bool) (
 
 // settle waits until the work that calls have begun is done.
 func (s *site) settle() api.Status {
-	status := s.awaitStatus(2*patience, func(now api.Status) bool { return workOf(now) == "" })
-	if work := workOf(status); work != "" {
+	throttle, err := s.admin.Throttle(s.Ctx)
+	s.Must(err)
+
+	status := s.awaitStatus(patience, func(now api.Status) bool { return workOf(now, throttle.Paused) == "" })
+	if work := workOf(status, throttle.Paused); work != "" {
+		s.isSpent = true
 		s.T.Fatalf("expected the site to come to rest, got: %s", work)
 	}
 
@@ -89,10 +94,10 @@ func (s *site) settle() api.Status {
 }
 
 // workOf names something that is under way, or returns "".
-func workOf(status api.Status) string {
+func workOf(status api.Status, areJobsPaused bool) string {
 	isLeaving := func(n api.Node) bool { return n.Leader && n.Drained }
-	if status.Leader == "" || !status.Bound || slices.ContainsFunc(status.Nodes, isLeaving) {
-		return "a change of the leader"
+	if !testsite.AllVote(status) || !status.Bound || slices.ContainsFunc(status.Nodes, isLeaving) {
+		return "a change of the leader, or a missing vote"
 	}
 
 	for _, v := range status.Volumes {
@@ -102,7 +107,7 @@ func workOf(status api.Status) string {
 		}
 	}
 
-	if b := status.Backups; b != nil {
+	if b := status.Backups; b != nil && !areJobsPaused {
 		isDeleting := slices.ContainsFunc(b.Repositories, func(r api.Repository) bool { return r.Deleting > 0 })
 		if len(b.Jobs) > 0 || isDeleting {
 			return fmt.Sprintf("a deletion of backups, or the jobs %+v", b.Jobs)
@@ -113,14 +118,14 @@ func workOf(status api.Status) string {
 }
 
 // writers returns the hosts that can write within a time, and notes the others in cutOff. It waits only briefly for
-// one that was cut off already, or that cannot follow a hand-over.
+// one that was cut off already, that cannot follow a hand-over, or that a refusal has named.
 func (s *site) writers(limit time.Duration) (names []string) {
 	var mu sync.Mutex // guards names
 	var attempts sync.WaitGroup
 
 	for name, h := range s.hosts {
 		limit := limit
-		if slices.Contains(s.cutOff, name) || !h.canFollow() {
+		if slices.Contains(s.cutOff, name) || !h.canFollow() || s.isNamedByRefusal(name) {
 			limit = briefly
 		}
 
@@ -152,11 +157,20 @@ func (s *site) writers(limit time.Duration) (names []string) {
 	return names
 }
 
-// measure counts what the site has now. It assumes that hosts would follow a hand-over, which only handOver finds out.
-func (s *site) measure(status api.Status, limit time.Duration) measurement {
+// isNamedByRefusal knows that a refusal calls a client of NFS by its address.
+func (s *site) isNamedByRefusal(host string) bool {
+	if _, isNFS := s.hosts[host].(*nfsHost); isNFS {
+		host = "127.0.0.1"
+	}
+
+	return slices.ContainsFunc(s.namedHosts, func(name string) bool { return strings.HasSuffix(name, host) })
+}
+
+// measure counts what the site has now. It assumes that hosts would follow a hand-over, until logInAgain.
+func (s *site) measure(status api.Status) measurement {
 	m := measurement{amounts: map[fact]int{}, volumes: map[string]string{}}
 
-	for _, name := range s.writers(limit) {
+	for _, name := range s.writers(patience) {
 		m.note(writes(name), true)
 		m.note(follows(name), s.hosts[name].canFollow())
 	}
@@ -185,8 +199,8 @@ func successorsOf(leader string) []string {
 	return slices.DeleteFunc([]string{"node1", "node2", "node3"}, func(name string) bool { return name == leader })
 }
 
-// handOver lets another node lead, and has each host log in again. It returns the writers that have not followed.
-func (s *site) handOver(m measurement, limit time.Duration) (lost []string) {
+// handOver lets another node lead.
+func (s *site) handOver() {
 	former := s.status().Leader
 
 	s.Retry("a hand-over", func(ctx context.Context) (err error) {
@@ -203,12 +217,16 @@ func (s *site) handOver(m measurement, limit time.Duration) (lost []string) {
 	})
 	s.awaitStatus(patience, func(now api.Status) bool { return now.Leader != former })
 	s.settle()
+}
 
+// logInAgain ends all sessions. It corrects a measurement by the hosts that do not come back, and returns those of them
+// that could write before.
+func (s *site) logInAgain(m measurement) (lost []string) {
 	for _, h := range s.hosts {
 		h.logOut(s.Ctx)
 	}
 
-	followers := s.writers(limit)
+	followers := s.writers(patience)
 	for name := range s.hosts {
 		if slices.Contains(followers, name) {
 			continue

@@ -3,6 +3,7 @@ package effects
 import (
 	"bufio"
 	"context"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"maps"
@@ -43,19 +44,23 @@ type site struct {
 	firstHosts   []string
 	firstVolumes []string
 
-	cutOff  []string // the hosts whose last attempt to write has failed
-	isSpent bool     // the next trial needs another site
-	report  func(finding string)
+	latest     *measurement // nil if a step has been taken since
+	cutOff     []string     // the hosts whose last attempt to write has failed
+	namedHosts []string     // by the refusals of the present call
+	isSpent    bool         // the next trial needs another site
+	report     func(finding string)
 }
 
 func newSite(t *testing.T, binary string) *site {
-	// No election may end the sessions on a busy machine.
-	bePatient := func(_ int, c *config.Config) {
+	// No election may end the sessions on a busy machine. The catalog's copies need another file system than the states.
+	states := dirInMemory(t)
+	change := func(_ int, c *config.Config) {
+		c.State = filepath.Join(states, c.Name)
 		c.Timeouts.Cluster.Heartbeat, c.Timeouts.Cluster.Election = 2*time.Second, 2*time.Second
 	}
 
 	s := &site{owner: t, hosts: map[string]host{}}
-	s.Site = testsite.New(t, testsite.Options{Nodes: 4, NFS: true, Binary: binary, Change: bePatient})
+	s.Site = testsite.New(t, testsite.Options{Nodes: 4, NFS: true, Binary: binary, Change: change})
 	s.values = s.surroundings()
 
 	token, err := s.Client().AddToken(s.Ctx, api.NewAccess{Name: "probe", Role: "admin"})
@@ -77,7 +82,7 @@ func newSite(t *testing.T, binary string) *site {
 		s.take(x)
 	}
 
-	s.firstState, s.firstHosts = s.measure(s.settle(), patience), slices.Collect(maps.Keys(s.hosts))
+	s.firstState, s.firstHosts = s.measure(s.settle()), slices.Collect(maps.Keys(s.hosts))
 	for _, v := range s.settle().Volumes {
 		s.firstVolumes = append(s.firstVolumes, v.ID)
 	}
@@ -85,13 +90,17 @@ func newSite(t *testing.T, binary string) *site {
 	return s
 }
 
+func dirInMemory(t testing.TB) string {
+	dir, err := os.MkdirTemp("/dev/shm", "pmsapp-")
+	testsite.Must(t, err)
+	t.Cleanup(func() { os.RemoveAll(dir) })
+
+	return dir
+}
+
 // surroundings starts the servers around the site, and returns the variables that never change.
 func (s *site) surroundings() map[string]string {
-	memory, err := os.MkdirTemp("/dev/shm", "pmsapp-")
-	s.Must(err)
-	s.T.Cleanup(func() { os.RemoveAll(memory) })
-
-	dir := s.T.TempDir()
+	dir, memory := s.T.TempDir(), dirInMemory(s.T)
 	for _, name := range []string{"copies", "other-copies", "pool"} {
 		s.Must(os.Mkdir(filepath.Join(dir, name), 0o700))
 	}
@@ -101,8 +110,8 @@ func (s *site) surroundings() map[string]string {
 
 	values := map[string]string{"dir": dir, "memory": memory, "ups": s.startUPS(), "monitor": s.startWebServer(),
 		"elsewhere": s.startWebServer(), "virtual": virtual.String(), "free-address": virtual.Next().String(),
-		"nfs-port": fmt.Sprint(s.NFS), "certificate": strconv.Quote(string(certificate)),
-		"key": strconv.Quote(string(key)), "tomorrow": time.Now().Add(24 * time.Hour).Format(time.RFC3339)}
+		"nfs-port": fmt.Sprint(s.NFS), "certificate": base64.StdEncoding.EncodeToString(certificate),
+		"key": base64.StdEncoding.EncodeToString(key), "tomorrow": time.Now().Add(24 * time.Hour).Format(time.RFC3339)}
 
 	for _, n := range s.Nodes {
 		values[n.Name+".pool"], values[n.Name+".api"] = n.Config.Pools[0], n.Config.Address.API
@@ -152,6 +161,9 @@ func (s *site) startUPS() (name string) {
 // take takes a step of a trial.
 func (s *site) take(x step) {
 	x.rest = s.expand(x.rest)
+	if !x.isJudged() {
+		s.latest = nil
+	}
 
 	switch words := strings.Fields(x.rest); {
 	case x.verb == "LOGIN":
@@ -167,7 +179,7 @@ func (s *site) take(x step) {
 		s.judge(x)
 	default:
 		if refusal := s.call(x, api.HarmKinds()); refusal != nil {
-			s.T.Fatalf("%s: expected the call to succeed, got: %v", x, refusal)
+			s.T.Errorf("%s: expected the call to succeed, got: %v", x, refusal)
 		}
 
 		s.settle()
@@ -213,19 +225,32 @@ func (s *site) closeHostsExcept(names []string) {
 	}
 }
 
-// run runs a trial, and reports what it finds. Then it takes the trial's hosts and volumes away.
+// run runs a trial, and reports what it finds.
 func (s *site) run(t *testing.T, x trial, report func(finding string)) {
 	s.Site, s.random, s.report = s.For(t), randomFor(t, x), report
 	s.values["new"] = strings.ReplaceAll(x.name, " ", "-")
 
-	for _, line := range x.steps {
+	if leader := s.status().Leader; leader != "node1" && leader != "node2" {
+		s.handOver()
+	}
+
+	last := 0
+	for i, line := range x.steps {
+		if line.isJudged() && !line.has(rejected) {
+			last = i
+		}
+	}
+
+	for i, line := range x.steps {
+		line.isLastCall = i == last
 		s.take(line)
 	}
 
-	if s.isSpent {
-		return
-	}
+}
 
+// cleanUp takes the hosts and volumes of a trial away, and checks that the site is as good as it was at first.
+func (s *site) cleanUp(after trial) {
+	s.Site = s.For(s.owner)
 	s.closeHostsExcept(s.firstHosts)
 	s.cutOff = nil
 
@@ -236,8 +261,10 @@ func (s *site) run(t *testing.T, x trial, report func(finding string)) {
 		}
 	}
 
-	if left := s.firstState.lossesIn(s.measure(s.settle(), patience)); len(left) > 0 {
+	s.latest = new(s.measure(s.settle()))
+
+	if left := s.firstState.lossesIn(*s.latest); len(left) > 0 {
 		s.isSpent = true
-		t.Errorf("expected the trial to undo its harms, or to say REBUILD; it has left: %v", left)
+		s.T.Errorf("expected the trial %q to undo its harms, or to say REBUILD; it has left: %v", after.name, left)
 	}
 }

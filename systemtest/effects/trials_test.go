@@ -30,6 +30,8 @@ type step struct {
 	verb    string            // a method of HTTP, or one of verbs
 	rest    string            // what follows the verb
 	reason  string            // why the step is an exception
+
+	isLastCall bool // of those in its trial that are judged and carried out
 }
 
 // verbs has what a step can do besides a call.

@@ -52,7 +52,7 @@ type site struct {
 }
 
 func newSite(t *testing.T, binary string) *site {
-	// No election may end the sessions on a busy machine. The catalog's copies need another file system than the states.
+	// Elections would end the sessions. The catalog's copies need another file system than the states.
 	states := dirInMemory(t)
 	change := func(_ int, c *config.Config) {
 		c.State = filepath.Join(states, c.Name)

@@ -136,13 +136,16 @@ func (b *Backend) harmsOfNodeRemoval(ctx context.Context, in api.Input[api.Remov
 		requests.HarmsOf(b.protection(ctx).ReductionsWithout(n, catalog.Node{}))...)
 }
 
-// harmsOfNodeReplacement asks once: a replacement that the leader has recorded was accepted.
+// harmsOfNodeReplacement asks once: a replacement that the leader has recorded was accepted. If that one keeps the old
+// node, the harms of its removal were not.
 func (b *Backend) harmsOfNodeReplacement(ctx context.Context, in api.Input[api.None, api.ReplaceNode]) []api.Harm {
 	old, oldErr := b.Finder.NodeNamed(in.Name)
 	by, byErr := b.Finder.NodeNamed(in.Body.By)
 	p := b.protection(ctx)
 	begun, _ := p.State.RemovalOf(old.ID, ids.Pool{})
-	if oldErr != nil || byErr != nil || old.ID == by.ID || begun.By == by.ID || in.Body.Yes {
+	addsRemoval := begun.Keep && in.Body.Remove
+	isAccepted := begun.By == by.ID && !addsRemoval
+	if oldErr != nil || byErr != nil || old.ID == by.ID || isAccepted || in.Body.Yes {
 		return nil
 	}
 

@@ -79,6 +79,10 @@ func TestReplacementNamesWhatIsBoundToNodeAndTakesOverWhatItCan(t *testing.T) {
 
 	s.Refuses("repository nas can be neither written nor read", replace)
 	s.Refuses("takes over the serving of erp", replace)
+
+	// A replacement that keeps the old node has accepted none of the harms of its removal.
+	s.Run(replace + " --keep --no-wait")
+	s.Refuses("repository nas can be neither written nor read", replace)
 	s.Run(replace + ",reduces-protection")
 
 	expectReductionAlarm(s, true)

@@ -178,6 +178,8 @@ export interface BackupJob {
   repository: string
   retrying?: boolean
   state: string
+  task?: string
+  tasks?: string[]
   total: number
   volume?: string
   volumes?: string[]
@@ -187,6 +189,8 @@ export interface BackupJob {
 export interface BackupList {
   backups: Backup[]
   silent?: SilentRepository[]
+  task?: string
+  tasks?: string[]
 }
 
 export interface BackupRestore {
@@ -195,6 +199,8 @@ export interface BackupRestore {
   needs_mode?: boolean
   notes?: string[]
   same_id: boolean
+  task?: string
+  tasks?: string[]
   volume: string
 }
 
@@ -489,6 +495,8 @@ export interface DiskEncryption {
   plain_volumes?: string[]
   spares?: SpareStatus[]
   start?: string
+  task?: string
+  tasks?: string[]
   thumbprint?: string
   total?: number
   waits?: string
@@ -502,6 +510,8 @@ export interface Disks {
 
 export interface Done {
   done: boolean
+  task?: string
+  tasks?: string[]
 }
 
 export interface DownLink {
@@ -522,6 +532,8 @@ export interface Drain {
 
 export interface Drained {
   done: boolean
+  task?: string
+  tasks?: string[]
   waits?: string[]
   warning?: string
 }
@@ -590,6 +602,8 @@ export interface Emptying {
   removed?: boolean
   space_hint?: string
   stays?: string[]
+  task?: string
+  tasks?: string[]
   unreadable?: string[]
   waits?: string[]
 }
@@ -610,6 +624,8 @@ export interface Encryption {
   guest_compression: boolean
   nodes: NodeEncryption[]
   switching: boolean
+  task?: string
+  tasks?: string[]
   traffic: string
 }
 
@@ -1120,6 +1136,8 @@ export interface KeyRequest {
 export interface Keys {
   changing: boolean
   exposed: string[]
+  task?: string
+  tasks?: string[]
   waits: string[]
 }
 
@@ -1803,6 +1821,8 @@ export interface PairPlan {
   primary: string
   removed?: string[]
   seconds: number
+  task?: string
+  tasks?: string[]
   unencrypted?: boolean
   volumes: number
 }
@@ -1961,6 +1981,8 @@ export interface PromotionPlan {
   primary?: string
   rollback?: RollbackEstimate
   rolled_back?: string[]
+  task?: string
+  tasks?: string[]
   volumes: string[]
   waiting_clients?: string[]
   waiting_hosts?: string[]
@@ -2009,6 +2031,8 @@ export interface Readiness {
 
 export interface Rebalance {
   moves: ReplicaMove[]
+  task?: string
+  tasks?: string[]
 }
 
 export interface Receiver {
@@ -2324,6 +2348,8 @@ export interface RollbackResult {
   refused?: string
   repository?: string
   snapshot: string
+  task?: string
+  tasks?: string[]
   volume: string
 }
 
@@ -2406,6 +2432,8 @@ export interface ScrubReport {
 export interface Scrubbing {
   began?: string
   request: string
+  task?: string
+  tasks?: string[]
 }
 
 export interface SecondFactor {
@@ -2798,6 +2826,8 @@ export interface SiteRestore {
   plain_disks?: string
   run: BackupRun
   steps: SiteStep[]
+  task?: string
+  tasks?: string[]
   together_run?: string
 }
 
@@ -3294,6 +3324,8 @@ export interface Volume {
   source?: CloneSource
   standby_of?: string
   state: string
+  task?: string
+  tasks?: string[]
   unflushed_lost?: number
   unreadable_data?: UnreadableData
   unreadable_snapshots?: UnreadableSnapshot[]

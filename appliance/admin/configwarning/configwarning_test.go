@@ -95,7 +95,7 @@ var uncheckedParts = map[string]string{
 		AdminTokenNodes CatalogKey SealedSecrets
 		ReadSnapshots Calls PendingPurges
 		LastGroup Reservations Outcomes Alarms Keys Votes Removals LineageKeys LUNHistory TargetHistory Audit
-		SecondFactors Ancestors Incidents Repairs Revocations`,
+		SecondFactors Ancestors Incidents Repairs Revocations Reductions Tasks`,
 	"it is checked when it is uploaded, and the answer has warnings": "WebCertificate",
 	"each value that is accepted works": `Admin Upgraded JoinTokens Users Rules
 		Resync Space ReplicaTLS Declined ClusterName`,

@@ -18,7 +18,7 @@ const completeWithoutKeys = `/v1/leader/transfer /v1/tokens /v1/nodes/{name}/dra
 	/v1/repositories/{name} /v1/repositories/{name}/verify /v1/repositories/{name}/restore
 	/v1/backups/{volume}/{backup}/restore /v1/backups/{volume}/{backup}/restore-files /v1/nodes/{name}/rejoin
 	/v1/connectors/{name}/report /v1/standby/invite /v1/standby/settings /v1/virtual-address/reset
-	/v1/cluster/force-volumes`
+	/v1/cluster/force-volumes /v1/catalog/sheet /v1/volumes/{name}/take-kept-blocks`
 
 // checkEmptyBodies sends an empty body, null and {} to all other calls that take a body. Each is refused. The cluster
 // has the host h1, and the volume.

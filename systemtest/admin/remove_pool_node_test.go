@@ -93,10 +93,13 @@ func TestRemovePoolAndNode(t *testing.T) {
 	compare(c, "v", want)
 
 	// No other node can take the replica of w, so none of these commands may tell a script that the disk is free.
+	// They do not accept reduces-protection, which would let that replica go.
+	const keepCopies = "--accept=cuts-host"
 	pool := c.Nodes[0].Config.Pools[0]
-	c.Refuses("is still in use", "pool remove node1", pool)
+	c.Refuses("is still in use", "pool remove node1", pool, keepCopies)
 	ok("pool", "evacuate", "node1", pool, "--cancel")
-	c.Refuses("pmsapp node remove node1", "node replace node1 node3 --keep-admin-token")
+	c.Refuses("w would have a copy less", "node replace node1 node3 --keep-admin-token", keepCopies)
+	c.Refuses("pmsapp node remove node1", "node replace node1 node3 --keep", keepCopies)
 	compare(c, "v", want)
 	c.Must(c.Kill(0))
 	left := ok("node", "remove", "node1", "--keep-admin-token")

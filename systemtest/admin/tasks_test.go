@@ -171,7 +171,10 @@ func (x taskTrial) beginTask(s *testsite.Site) string {
 func expectRollbackInLogs(s *testsite.Site) {
 	s.Retry("the end of the rollback in the audit log", func(ctx context.Context) error {
 		log, err := s.Client().AuditLog(ctx, api.AuditQuery{AuditFilter: api.AuditFilter{Search: "roll monday"}})
-		isOpen := func(r api.AuditRecord) bool { return r.Result != api.AuditOK }
+		isOpen := func(r api.AuditRecord) bool {
+			isLateCancel := strings.HasPrefix(r.Call, "DELETE /v1/tasks/") // The trial has seen it refused.
+			return r.Result != api.AuditOK && !isLateCancel
+		}
 		isEnd := func(r api.AuditRecord) bool { return r.Action == "rolled back v to snapshot monday" }
 		if slices.ContainsFunc(log.Entries, isOpen) || !slices.ContainsFunc(log.Entries, isEnd) {
 			return errors.Join(err, fmt.Errorf("%+v", log.Entries))

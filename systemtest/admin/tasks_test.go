@@ -23,6 +23,7 @@ type taskTrial struct {
 	// hold puts an obstacle in the task's way, or removes it. It is nil if the task ends before one could act.
 	hold    func(on bool)
 	refusal string // why `task cancel` is refused; empty: it is not
+	retry   string // a command that ends the pause before the task's next attempt
 }
 
 // untriedTasks has the kinds that this site cannot begin. Their results come by the same mechanism.
@@ -42,6 +43,7 @@ func taskTrials(t *testing.T, s *testsite.Site) []taskTrial {
 	s.Must(err)
 	s.Succeeds(s.Client().ConfirmSheet(s.Ctx, "nas", added.Sheet.Passphrase))
 
+	const backUp = "backup create v --no-wait"
 	pause := func(on bool) { s.Insist(map[bool]string{true: "resync pause", false: "resync resume"}[on]) }
 	unplug := func(on bool) {
 		if on {
@@ -50,7 +52,6 @@ func taskTrials(t *testing.T, s *testsite.Site) []taskTrial {
 		}
 
 		s.Must(os.Rename(repository+".away", repository))
-		s.Insist("backup create v --no-wait") // It ends the pause before the next attempt.
 	}
 	stayAway := func(on bool) {
 		if !on {
@@ -70,8 +71,8 @@ func taskTrials(t *testing.T, s *testsite.Site) []taskTrial {
 		{kind: api.TaskReplace, begin: "pool replace node3 " + second + " " + third + " --detach", hold: pause},
 		{kind: api.TaskDrain, prepare: []string{"volume delete c --purge"}, begin: "node drain node1", hold: pause},
 		{kind: api.TaskBackup, prepare: []string{"node drain node1 --cancel", "backup create v --name first"},
-			begin: "backup create v --no-wait", hold: unplug},
-		{kind: api.TaskBackupCheck, begin: "backup verify --no-wait", hold: unplug},
+			begin: backUp, hold: unplug, retry: backUp},
+		{kind: api.TaskBackupCheck, begin: "backup verify --no-wait", hold: unplug, retry: backUp},
 		{kind: api.TaskBackupRestore, begin: "backup restore v first --as copy --no-wait"},
 		{kind: api.TaskBackupDelete, begin: "backup delete v first"},
 		{kind: api.TaskSiteRestore, prepare: []string{"volume delete v --purge"},
@@ -144,6 +145,15 @@ func (x taskTrial) run(s *testsite.Site) {
 
 	if x.hold != nil {
 		x.hold(false)
+	}
+	if x.retry != "" {
+		// An attempt that has met the dead node may be recorded after the command, and begin another pause.
+		s.Retry("the end of the task", func(context.Context) error {
+			s.Insist(x.retry)
+			_, err := other.Try("task wait --for 10s", id)
+
+			return err
+		})
 	}
 	other.Run("task wait", id)
 	other.Refuses("has ended already", "task cancel", id)

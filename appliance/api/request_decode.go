@@ -155,6 +155,10 @@ func decodingError(err error) error {
 		path := listIndices.ReplaceAllString(mismatch.Field, "")
 		field := path[strings.LastIndex(path, ".")+1:]
 
+		if isBytes(mismatch.Type) {
+			return Errorf(ErrInvalid.In(field), "", "%s must be a string in base64", mismatch.Field)
+		}
+
 		return Errorf(ErrInvalid.In(field), "", "%s must be %s, not %s", mismatch.Field, nameOfType(mismatch.Type),
 			mismatch.Value)
 	}
@@ -165,6 +169,13 @@ func decodingError(err error) error {
 	}
 
 	return Errorf(ErrInvalid, "", "%s", strings.TrimPrefix(fmt.Sprint(err), "json: "))
+}
+
+// isBytes tells whether a type is a slice of bytes, which JSON has as a string in base64.
+func isBytes(t reflect.Type) bool {
+	t = withoutPointer(t)
+
+	return t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8
 }
 
 // nameOfType says in the words of JSON which values a type takes.

@@ -84,6 +84,18 @@ func TestWrongValueInARequestIsRefusedInTheWordsOfJSON(t *testing.T) {
 	}
 }
 
+func TestFileThatIsNotInBase64IsRefusedWithThatReason(t *testing.T) {
+	for body, want := range map[string]string{
+		`{"certificate":"-----BEGIN CERTIFICATE-----"}`: "certificate must be a string in base64",
+		`{"certificate":"YQ==","private_key":1}`:        "private_key must be a string in base64",
+	} {
+		err := decode([]byte(body), &NewWebCertificate{})
+		if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", body, err, want)
+		}
+	}
+}
+
 func TestWrongTypeInAListNamesTheField(t *testing.T) {
 	for body, want := range map[string]string{
 		`{"export":{"initiators":"iqn.a"}}`: "initiators",

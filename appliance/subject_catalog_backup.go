@@ -4,9 +4,12 @@ import (
 	"context"
 	"path/filepath"
 
+	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/catalogbackup"
 	"github.com/pmsapp/pmsapp/appliance/catalogbackup/catalogfile"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -20,7 +23,7 @@ func (n *node) newCatalogBackups() *catalogbackup.Manager {
 		Copies:  func() catalog.BackupCopies { return catalogbackup.InEffect(n.cfg.Backup, n.cluster.State()) },
 		Owner:   n.cluster.ID().String()[:8] + "-" + n.cfg.Name,
 		Leads:   n.cluster.IsLeader,
-		Catalog: dailyCatalog{n},
+		Catalog: dailyCatalog{file: n.cfg.Backup, cluster: n.cluster, admin: n.admin},
 		NodeDirs: func() []string {
 			own := []string{n.cfg.State}
 			for _, p := range n.cluster.State().Nodes[n.cluster.Self()].Pools {
@@ -48,10 +51,14 @@ func (n *node) catalogKeys() catalogbackup.Keys {
 }
 
 // dailyCatalog is the source of a node's own backups, which leave the node only if they are copied.
-type dailyCatalog struct{ n *node }
+type dailyCatalog struct {
+	file    config.Backup
+	cluster *cluster.Cluster
+	admin   *admin.Backend
+}
 
 func (d dailyCatalog) BackupCatalog(ctx context.Context) ([]byte, error) {
-	copies := catalogbackup.InEffect(d.n.cfg.Backup, d.n.cluster.State())
+	copies := catalogbackup.InEffect(d.file, d.cluster.State())
 
-	return d.n.admin.EncodeCatalog(ctx, copies.Directory != "" || copies.URL != "")
+	return d.admin.EncodeCatalog(ctx, copies.Directory != "" || copies.URL != "")
 }

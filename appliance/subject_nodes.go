@@ -5,6 +5,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/access/admintoken"
 	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/admin/catalogcheck"
 	"github.com/pmsapp/pmsapp/appliance/admin/recovery"
@@ -63,6 +64,8 @@ func (n *node) connectNodes() {
 		Storage:    nodesStorage{n.cluster, n.controller},
 		Encryption: n.replicaTLS,
 		Fail:       drill.Fail,
+
+		HasAdminToken: func(digest []byte) bool { return admintoken.IsIn(n.cfg.State, digest) },
 	})
 }
 

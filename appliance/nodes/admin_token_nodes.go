@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/access/admintoken"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
@@ -33,7 +32,7 @@ func (m *Manager) registerAdminTokenNodes(r *subject.Registry) {
 }
 
 func (m *Manager) hasAdminToken(_ context.Context, digest []byte) (bool, error) {
-	return admintoken.IsIn(m.cfg.Dir, digest), nil
+	return m.cfg.HasAdminToken(digest), nil
 }
 
 // askForAdminToken returns the answers of the nodes, by their names.

@@ -73,6 +73,8 @@ type Config struct {
 
 	// Fail makes this process fail for a drill of some kind.
 	Fail func(kind string) error
+	// HasAdminToken tells whether the state directory has the admin token with a digest.
+	HasAdminToken func(digest []byte) bool
 }
 
 // Node is the process of this node.

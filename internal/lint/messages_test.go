@@ -18,6 +18,7 @@ type excused struct{ file, line, why string }
 func excuses() []excused {
 	return []excused{
 		{"appliance/api/request_decode.go", `"json: `, "encoding/json has no type for an unknown field"},
+		{"appliance/cli/node.go", "left.Bound", "it avoids showing a field twice, whatever the words are"},
 		{"appliance/config/load.go", "", "it shortens the messages of the TOML library, and decides nothing"},
 		{"appliance/api/hints/hints.go", "", "hints have a grammar, by which their words are fitted to the reader"},
 		{"internal/private/url.go", "ReplaceAll", "it removes secrets, whatever the words are"},

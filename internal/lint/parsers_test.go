@@ -25,7 +25,8 @@ var ownParsing = map[string]string{
 		appliance/monitor/connectors/report.go appliance/nodes/drill/source_address.go
 		appliance/setup/check/proxmox_firewall_file.go appliance/setup/check/rule_proxmox.go
 		appliance/setup/check/rule_sockets.go appliance/storage/luks/key_server_calls.go
-		plugin/csi/controller_publish_share.go plugin/csi/controller_source_addresses.go plugin/csi/node_monitor.go`,
+		plugin/csi/controller_publish_share.go plugin/csi/controller_source_addresses.go plugin/csi/node_monitor.go
+		appliance/health/warn_host_secrets.go`,
 	"it reads a value that is stored, or that package input reads before it is stored": `
 		appliance/backup/repository/address/address.go appliance/cli/notify.go appliance/config/address.go
 		appliance/config/direct_links.go appliance/config/virtual_address.go appliance/monitor/notify/send_http.go
@@ -33,7 +34,7 @@ var ownParsing = map[string]string{
 		appliance/monitor/receivers.go appliance/setup/machine.go
 		appliance/storage/diskencryption/key_server_clients.go appliance/storage/diskencryption/key_server_external.go
 		cluster/web_certificate.go internal/catalog/node_links.go internal/catalog/node_listeners.go
-		internal/private/url.go`,
+		internal/private/url.go appliance/base/requests/grants/grants.go`,
 }
 
 func TestUsersValuesHaveOneParser(t *testing.T) {

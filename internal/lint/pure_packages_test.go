@@ -17,7 +17,7 @@ var mayImport = map[string][]string{
 		"internal/catalog", "internal/whatif", "internal/ids", "internal/lineage", "internal/humanize",
 		"internal/block", "internal/filetree", "internal/schedule", "internal/joinedpath",
 		"internal/poolspace", "internal/private", "replication/controller", "replication/mirror",
-		"replication/placement", "internal/erasure/lastcopy", "internal/twonodes"},
+		"replication/placement", "internal/erasure/lastcopy", "internal/twonodes", "internal/event"},
 	"appliance/health/backupstatus": {"appliance/health/warning", "internal/catalog", "internal/schedule",
 		"internal/private"},
 	"appliance/health/capacity": {"internal/catalog", "internal/poolspace", "internal/ids", "internal/humanize",

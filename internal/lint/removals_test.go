@@ -14,7 +14,7 @@ var removers = map[string]string{
 		cluster.setCatalogAside cluster.shrink cluster.sweepTrees cluster.CheckVacant local.LoseState
 		cluster.loadSupersession auditlog.write
 		cluster.CompleteRejoin cluster.moveCatalog cluster.writeCatalog forcequorum.ForceNewCluster forcequorum.Loops
-		process.remove setup.stageIdentity setup.startIfPending setup.checkStagedIdentity`,
+		process.remove setup.stageIdentity setup.startIfPending setup.checkStagedIdentity forcequorum.change`,
 	"it is in the state directory, in one of root's own directories, or is the LUKS file of the state": `luks.discardNewFile
 		luks.dropHeld luks.dropNote luks.removeWorkspace luks.mountState luks.renameNewFile
 		luks.keepFormerStateFile luks.removeMount luks.replaceFile`,

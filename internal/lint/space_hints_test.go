@@ -40,6 +40,7 @@ var unsized = map[string]string{
 	"cli.Help":                    "it is help",
 	"cli.describePairPlan":        "it shows figures, and refuses nothing",
 	"cli.examples":                "it is help",
+	"cli.fewerCopiesHelp":         "it is help",
 	"cli.showCapacities":          "it shows figures, and refuses nothing",
 	"cli.waitsFor":                "a node that is offline may have the space, so the advice is to start it",
 	"controller.describeRefusals": "an admin's new replica is refused only if no byte is free, which has its warning",

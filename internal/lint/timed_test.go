@@ -9,7 +9,7 @@ var timed = map[string]string{
 		target:TestLoopIsHeld target:TestPings target:lies`,
 	"what comes too late is asked for again": "appliance/hosts/vip:TestOneInUse nfs:TestFailovers",
 	"it is a value in a calculation, and nobody waits for it": `appliance/nodes/tune:TestForecast
-		appliance/nodes/tune:TestLayers appliance/nodes:TestPlanDrill
+		appliance/nodes/tune:TestLayers
 		appliance/admin/hostscript:TestValueThatAHostCannotTakeIsNamed`,
 	"it runs in virtual time, and a test in real time uses the same name": `cluster:begin cluster:enlist cluster:purge
 		cluster:remove cluster:settle cluster:start cluster:step replication/replica:within`,
@@ -18,7 +18,7 @@ var timed = map[string]string{
 		systemtest/bench/site:waitForIdleDisks
 		systemtest/cheaphardware:watchMachine systemtest/daemons:usedAtLeast
 		systemtest/rig/uml:removeOld systemtest/rig/container:removeOld systemtest/rig/qemuguest:request
-		systemtest/soak:rounds systemtest/soak:scrub`,
+		systemtest/soak:rounds systemtest/soak:scrub systemtest/effects:awaitStatus`,
 	"the port is not used again": `systemtest/rig/libiscsi:TestRecord
 		systemtest/bench/diskimport:measureCosts`,
 	"the bound is tight only when a flag asks for a measurement": "systemtest/daemons:TestForecastHolds",

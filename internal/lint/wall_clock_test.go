@@ -41,7 +41,7 @@ var wallClockReaders = map[string]string{
 	"it only decides what people are shown": `
 		backup.summarizeRepository standby.preparePromotion nodes.KeysWaitFor pools.updateRepairs storage.spaceOf
 		admin.Facts admin.showVolume admin.acknowledgeRepairs
-		admin.warnings admin.acknowledgeReductions`,
+		admin.warnings admin.acknowledgeReductions requests.proposeAnnounced`,
 	"it makes a change of keys wait for a machine that joins, and an admin can end that machine's token": `
 		cluster.distributeKeys`,
 }

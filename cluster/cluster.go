@@ -20,7 +20,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/lineage"
-	"github.com/pmsapp/pmsapp/internal/rehearsal"
+	"github.com/pmsapp/pmsapp/internal/whatif/rehearsal"
 )
 
 // Config has the settings of a Cluster.

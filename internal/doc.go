@@ -18,7 +18,7 @@
 //	poolspace  when a pool counts as almost full
 //	schedule   when snapshots are due, and which ones are kept
 //	twonodes   when one of two nodes becomes the only voter
-//	whatif     what happens if an admin does something now
+//	whatif     what happens if an admin does something now; rehearsal in it marks a call that must change nothing
 //
 // Protocols, as far as servers and clients share them:
 //
@@ -32,13 +32,13 @@
 // The path of I/O:
 //
 //	aio         Linux's asynchronous disk I/O
-//	block       requests to a volume, their buffers, extents, the test for zeros, and the writer of long copies
+//	block       requests to a volume, their buffers, extents, the test for zeros, and the writer of long copies;
+//	            writemerge in it decides how long a write waits for adjacent ones
 //	iocount     latency histograms
 //	ioloop      the event loop that carries a short request from its socket to the disk and back
 //	iotrace     the times at which a sample of requests reaches each stage
 //	sendbuffer  the order of responses, and a short queue in the socket, while volumes share a full link
 //	sparse      the data in a disk image, and a checksum that ignores its holes
-//	writemerge  how long a write waits for adjacent ones, with which it is merged
 //
 // Other people's disks:
 //
@@ -76,7 +76,6 @@
 //	lint      tests about the code itself
 //	optin     keeps system tests out of a plain go test
 //	porttest  reserves TCP ports
-//	rehearsal the mark of a call that must change nothing
 //	seed      repeatable randomness
 //	sim       simulated processes, networks and disks
 //	tools     the versions of the linters, in a module of their own

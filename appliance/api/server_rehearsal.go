@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pmsapp/pmsapp/internal/rehearsal"
+	"github.com/pmsapp/pmsapp/internal/whatif/rehearsal"
 )
 
 // This file answers POST /v1/rehearsal. docs/adr/rehearsals.md says why that changes nothing.

@@ -150,7 +150,8 @@ func printAfterRestore(w io.Writer, made bootstrap.Made, config string) {
 		fmt.Fprintln(w, "The catalog's backups are now copied as pmsapp.toml says: see pmsapp catalog copies show.")
 	}
 	if made.WithoutSecrets {
-		fmt.Fprintln(w, "The backup's secrets are not restored, because their key is missing. What needs one is closed.")
+		fmt.Fprintln(w,
+			"The backup's secrets are not restored, because their key is missing. What needs one is closed.")
 	}
 	for _, line := range made.SetAgain {
 		fmt.Fprintln(w, escapeControls(line))

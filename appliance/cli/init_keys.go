@@ -54,7 +54,8 @@ func (cmd initCmd) readBackupAndKeys(e *env, c config.Config) (backup *bootstrap
 	case opensSecrets:
 		keys, sheetKeys = keys[1:], 0
 	case isForCatalog && backup != nil && backup.Info.SecretsKeyID != "":
-		return nil, nil, fmt.Errorf("this sheet has the key ID %s: use the one with the key ID %s, or leave --sheet out",
+		return nil, nil, fmt.Errorf(
+			"this sheet has the key ID %s: use the one with the key ID %s, or leave --sheet out",
 			keys[0].ID(), escapeControls(backup.Info.SecretsKeyID))
 	case isForCatalog:
 		return nil, nil, fmt.Errorf("%w, and no backup needs it: leave --sheet out", errCatalogSheet)

@@ -121,8 +121,8 @@ func (e *env) printRepository(r api.Repository, err error) error {
 			line("restores", "%s", r.RestoreMode)
 		}
 		if len(r.Withheld) > 0 {
-			line("closed", "%s, until you run pmsapp repository set %s --former-cluster-off", humanize.Names(r.Withheld),
-				humanize.Word(r.Name))
+			line("closed", "%s, until you run pmsapp repository set %s --former-cluster-off",
+				humanize.Names(r.Withheld), humanize.Word(r.Name))
 		}
 		showUsage(line, r.Usage)
 		if r.Trouble != "" {

@@ -247,7 +247,8 @@ func (s *State) tidyPoints() {
 		needed[p.Cut.Site] = true
 	}
 	p.Sites = maps.Clone(p.Sites)
-	if maps.DeleteFunc(p.Sites, func(key string, _ SecretBytes) bool { return !needed[key] }); len(p.Sites) == 0 {
+	maps.DeleteFunc(p.Sites, func(key string, _ SecretBytes) bool { return !needed[key] })
+	if len(p.Sites) == 0 {
 		p.Sites, p.Points = nil, nil
 	}
 }

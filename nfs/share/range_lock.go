@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pmsapp/pmsapp/internal/writemerge"
+	"github.com/pmsapp/pmsapp/internal/block/writemerge"
 )
 
 // fileRangeLock orders the changes of one file. Changes whose ranges overlap are made one after the other, in the order

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/block/writemerge"
 	"github.com/pmsapp/pmsapp/internal/filetree"
-	"github.com/pmsapp/pmsapp/internal/writemerge"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 

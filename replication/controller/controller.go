@@ -11,7 +11,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/rehearsal"
+	"github.com/pmsapp/pmsapp/internal/whatif/rehearsal"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 )
 

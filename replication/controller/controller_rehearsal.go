@@ -3,7 +3,7 @@ package controller
 import (
 	"context"
 
-	"github.com/pmsapp/pmsapp/internal/rehearsal"
+	"github.com/pmsapp/pmsapp/internal/whatif/rehearsal"
 )
 
 // rehearse returns the error with which a request would be refused now, or else rehearsal.ErrStopped. The core does

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/block/writemerge"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/writemerge"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 

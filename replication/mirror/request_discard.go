@@ -16,7 +16,8 @@ const (
 	// The members' answers do not include what other discards are about to take.
 	maxDiscardCopies = 4 << 20
 	// copyingStep is the longest part of a discard that needs copies, so that other volumes get their turns at the
-	// disks. It is the unit that a pool can free. maxCopyingParts replaces maxParts: a part takes space until it is done.
+	// disks. It is the unit that a pool can free. maxCopyingParts replaces maxParts: a part takes space until it is
+	// done.
 	copyingStep, maxCopyingParts = 1 << 20, 8
 	// maxCopyDeferral is how long a share's discards copy nothing while a replica is away. After that, the space that
 	// the deleted data holds on the members matters more.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/block/writemerge"
 	"github.com/pmsapp/pmsapp/internal/iotrace"
-	"github.com/pmsapp/pmsapp/internal/writemerge"
 )
 
 // Adjacent writes that share a block would each wait for the flush of the one before. So they become one write.

@@ -145,7 +145,8 @@ func (s *turnsSite) addNode() {
 	d.speed.Store(&diskSpeed{})
 	noErr(s.t, d.Mkdir("/state"))
 
-	store, err := OpenStore(Config{Dir: "/state", Cluster: ids.NewCluster(), Log: slog.New(slog.DiscardHandler), disk: d})
+	store, err := OpenStore(Config{Dir: "/state", Cluster: ids.NewCluster(), Log: slog.New(slog.DiscardHandler),
+		disk: d})
 	noErr(s.t, err)
 	pool, err := store.AddPool("/pool", true)
 	noErr(s.t, err)

@@ -54,7 +54,8 @@ func TestDepthOfANeighboursQueueHardlyDelaysASmallWrite(t *testing.T) {
 			t.Logf("beside one: %v; beside 32: %v, which keep %.2f of their rate", shallow, deep, rate)
 
 			if float64(deep) > c.factor*float64(shallow) {
-				t.Errorf("a small write took %v beside 32 large ones, want at most %v times %v", deep, c.factor, shallow)
+				t.Errorf("a small write took %v beside 32 large ones, want at most %v times %v",
+					deep, c.factor, shallow)
 			}
 			if rate < c.rate {
 				t.Errorf("the large writes have %.2f of their rate, want at least %.2f", rate, c.rate)

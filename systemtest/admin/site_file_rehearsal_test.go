@@ -54,7 +54,8 @@ func randomEdit(r *rand.Rand, number int) string {
 	text := "format: 1\n"
 	for range 1 + r.IntN(3) {
 		section := sections[r.IntN(len(sections))]
-		if choices := editChoices[section]; !strings.Contains(text, "\n"+section+":") {
+		choices := editChoices[section]
+		if !strings.Contains(text, "\n"+section+":") {
 			text += fmt.Sprintf("%s: {%s}\n", section, choices[r.IntN(len(choices))])
 		}
 	}

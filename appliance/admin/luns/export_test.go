@@ -34,7 +34,8 @@ func TestKeepSecret(t *testing.T) {
 		c.w.Initiators = []string{"iqn.2026-11.test:a"}
 		e, err := ChangedExport(st, ids.Volume{}, c.w)
 		if string(e.CHAPSecret) != c.want || !errors.Is(err, c.err) {
-			t.Errorf("%+v: %q, %v", c.w, string(e.CHAPSecret), err)
+			t.Errorf("%+v: got the secret %q and the error %v, want %q and %v", c.w, string(e.CHAPSecret), err,
+				c.want, c.err)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
-	"github.com/pmsapp/pmsapp/internal/rehearsal"
+	"github.com/pmsapp/pmsapp/internal/whatif/rehearsal"
 )
 
 // This file revokes the access of hosts to volumes: "Why exports change in this order" in ../DESIGN.md has the

@@ -6,7 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/rehearsal"
+	"github.com/pmsapp/pmsapp/internal/whatif/rehearsal"
 )
 
 // Commit atomically commits several catalog commands for one API call. If the catalog refuses one of them, none takes

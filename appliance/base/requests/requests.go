@@ -15,8 +15,8 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/rehearsal"
 	"github.com/pmsapp/pmsapp/internal/whatif"
+	"github.com/pmsapp/pmsapp/internal/whatif/rehearsal"
 )
 
 // An API call's catalog command is committed under the call's Idempotency-Key, so it takes effect once, however often

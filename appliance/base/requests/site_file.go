@@ -7,7 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests/grants"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/rehearsal"
+	"github.com/pmsapp/pmsapp/internal/whatif/rehearsal"
 )
 
 // RefuseHarms returns an error if a command would do harm that the call of ctx has not accepted. Propose calls it for

@@ -79,7 +79,7 @@ func TestDeletedVolumeComesBackWithItsHost(t *testing.T) {
 
 	got := stepsWith(given{st: st}.site().plan(t.Context(), run, Options{}), api.StepPlanned)
 	if diff := cmp.Diff([]string{"host pve1", "volume db", "map db to pve1"}, got); diff != "" {
-		t.Error(diff)
+		t.Errorf("expected the host, the volume and its mapping to be planned (-want +got):\n%s", diff)
 	}
 }
 

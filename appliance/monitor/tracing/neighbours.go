@@ -33,7 +33,8 @@ func (n Names) neighbours(records []iotrace.Record) (out []string) {
 	for other, took := range behind {
 		name := n.Volume(other.volume)
 		if name != "" && 10*took >= whole[other.node] {
-			out = append(out, fmt.Sprintf("The volume %s keeps the disk of %s busy, and the two volumes take turns there.",
+			out = append(out, fmt.Sprintf(
+				"The volume %s keeps the disk of %s busy, and the two volumes take turns there.",
 				name, n.Of(other.node)))
 		}
 	}

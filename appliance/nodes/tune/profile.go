@@ -109,7 +109,8 @@ func replacementTimer() whatif.Timer {
 // commandAge is the age after which the host's SCSI layer fails a command instead of retrying it: six times the disk's
 // timeout (drivers/scsi/scsi_lib.c). Even the unit attention of a new session fails such an old command.
 func commandAge() whatif.Timer {
-	return whatif.Timer{Name: "the age of a command at the host's kernel", After: 180 * s, Then: "guests get I/O errors",
+	return whatif.Timer{Name: "the age of a command at the host's kernel", After: 180 * s,
+		Then: "guests get I/O errors",
 		Where: fmt.Sprintf("at the host: echo %.0f > /sys/block/sdX/device/timeout, by the udev rule of "+
 			"/usr/share/doc/pmsapp/HOSTS.md", hosttimers.LinuxCommand.Seconds())}
 }

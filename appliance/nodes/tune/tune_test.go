@@ -104,12 +104,12 @@ func TestForecast(t *testing.T) {
 	o := Forecast(whatif.Process, site)
 	if o.Host.FirstTimer().Name != "VMFS, the heartbeat" || !strings.Contains(o.Change,
 		"in the files of all nodes: [timeouts] cluster.heartbeat_timeout") {
-		t.Errorf("%+v", o)
+		t.Errorf("expected the heartbeat of VMFS as the first timer, and advice about the nodes' files, got %+v", o)
 	}
 	site = siteFor("proxmox", catalog.Empty(), true)
 	site.Timeouts.Cluster.Heartbeat = 30 * time.Second
 	if o = Forecast(whatif.Process, site); !strings.HasPrefix(o.Change, "in the guest:") {
-		t.Errorf("%+v", o)
+		t.Errorf("expected advice about the guest, got %+v", o)
 	}
 	for _, name := range []string{"proxmox", "hyper-v", "xcp-ng"} {
 		p, _ := ProfileNamed(name)

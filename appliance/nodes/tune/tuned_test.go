@@ -142,7 +142,8 @@ func TestForecastIsForTheSlowestTunedHost(t *testing.T) {
 	for name, silence := range map[string]time.Duration{"esxi": 58 * s, "proxmox": 57 * s, "xcp-ng": 57 * s,
 		"hyper-v": 107 * s, "linux-multipath": 51 * s, "lan": 51 * s} {
 		p, _ := ProfileNamed(name)
-		if got, want := Forecast(whatif.Power, siteFor(name, st, false)).Longest.Time(), silence+p.Reconnect; got != want {
+		got, want := Forecast(whatif.Power, siteFor(name, st, false)).Longest.Time(), silence+p.Reconnect
+		if got != want {
 			t.Errorf("%s: got %v, want %v", name, got, want)
 		}
 	}
@@ -164,7 +165,8 @@ func TestTuningATimerToTheScriptsValueChangesNoForecast(t *testing.T) {
 				t.Errorf("%s with %+v: expected a pause of %v, got %v", name, tuned, want, got)
 			}
 
-			if isSlow := name == "hyper-v"; (o.Change != "") != isSlow || strings.Contains(o.Change, "virtual") != isSlow {
+			isSlow := name == "hyper-v"
+			if (o.Change != "") != isSlow || strings.Contains(o.Change, "virtual") != isSlow {
 				t.Errorf("%s: expected only Windows to need a virtual address, got %+v", name, o)
 			}
 		}

@@ -33,7 +33,7 @@ func TestHealthyStatusIsTheHeadlineAndACount(t *testing.T) {
 	}
 }
 
-func TestStatusIsLongIfItHasSomethingToTell(t *testing.T) {
+func TestStatusIsLongIfItHasSomethingToReport(t *testing.T) {
 	for name, change := range map[string]func(*api.Status){
 		"a risk":            func(s *api.Status) { s.Safety.Level = api.SafetyWarn },
 		"a follower's view": func(s *api.Status) { s.Safety.Claim = "unknown" },

@@ -19,7 +19,7 @@ var wallClockReaders = map[string]string{
 		accounts.RecordNow auditlog.add auditlog.submitSummaries standby.saveVolumes
 		notify.SendTest monitor.TestReceiver nodes.SetTunables volumes.takeForCaller
 		volumes.TakeSafetySnapshot outages.recordOutage schedules.takeSnapshots catalogbackup.tryServer
-		catalogcheck.record requests.reductionsBy`,
+		catalogcheck.record auditlog.Submission monitor.commit`,
 	"it dates the commands that bring no time of their own": `
 		cluster.Propose memcluster.apply`,
 	"it only measures a duration within the process, by the monotonic reading": `

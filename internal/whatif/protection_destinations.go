@@ -168,8 +168,8 @@ func (c *comparison) compareStandby() {
 		"this standby calls its primary at other addresses")
 }
 
-// TellsSomebody tells whether a warning would be sent to a receiver that is not known to fail.
-func (p Protection) TellsSomebody() bool {
+// NotifiesSomebody tells whether a warning would be sent to a receiver that is not known to fail.
+func (p Protection) NotifiesSomebody() bool {
 	for _, r := range p.State.Receivers {
 		if r.MinLevel != string(event.Critical) && p.works(r) {
 			return true
@@ -193,7 +193,7 @@ func (c *comparison) compareReceivers() {
 		}
 	}
 
-	if len(c.found) > count && !c.after.TellsSomebody() {
+	if len(c.found) > count && !c.after.NotifiesSomebody() {
 		c.found[len(c.found)-1].Text += ", and no warning reaches anybody"
 	}
 }

@@ -92,7 +92,7 @@ func (c *Core) restoredCandidate(tv *catalog.Volume, p catalog.Place) ForceCandi
 	}
 
 	// However old the catalog is, a member had reached its mark. The mark says nothing about another lineage, or about
-	// a replica that was made anew and is not complete.
+	// a replica that was made again and is not complete.
 	isFormerMember := why == "" && k.InSync && !k.OtherLineage && k.Complete()
 	k.Reverted = isFormerMember && isBehindMark(tv, p, rep)
 

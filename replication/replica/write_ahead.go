@@ -220,7 +220,7 @@ func (r *replica) awaitAhead() {
 	}
 }
 
-// resumeAhead ends a pause. Streams begin anew, so that a guest which writes little after a snapshot adds little to
+// resumeAhead ends a pause. Streams restart, so that a guest which writes little after a snapshot adds little to
 // its undo log. The caller holds the use lock in shared mode, and mu.
 func (r *replica) resumeAhead() {
 	r.ahead.pausedUntil = time.Time{}

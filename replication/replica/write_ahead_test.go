@@ -290,7 +290,7 @@ func TestOverwritingStreamOnASlowDiskHardlyAllocatesMemory(t *testing.T) {
 	}
 }
 
-func TestStreamBeginsAnewAfterASnapshot(t *testing.T) {
+func TestStreamRestartsAfterASnapshot(t *testing.T) {
 	inStreamSite(t, true, func(x *streamSite) {
 		x.stream(0, streamEnd)
 		point := x.cut()

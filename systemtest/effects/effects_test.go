@@ -97,7 +97,7 @@ func (s *site) judge(x step) {
 	}
 
 	if x.has("hands-over") {
-		s.awaitStatus(patience, func(now api.Status) bool { return now.Leader != leader })
+		s.awaitStatus(longTimeout, func(now api.Status) bool { return now.Leader != leader })
 	}
 
 	mayCut := refusals[api.CutsHost] != "" || x.has(unasked)
@@ -175,7 +175,7 @@ func (s *site) callAndAccept(x step, afterRefusal func()) (refusals map[api.Harm
 
 // probe measures the site after a call, and checks the headline.
 func (s *site) probe(mayCut, handsOver bool, report func(string, ...any)) measurement {
-	limit := patience
+	limit := longTimeout
 	if mayCut {
 		limit = 3 * briefly
 	}

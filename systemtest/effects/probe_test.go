@@ -15,9 +15,9 @@ import (
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
 
-// The probe waits with patience for what fails the test by its absence, and briefly for what is expected to be absent.
+// The probe waits long for what fails the test by its absence, and briefly for what is expected to be absent.
 // So a slow machine causes no failure.
-const patience, briefly = 20 * time.Second, time.Second
+const longTimeout, briefly = 20 * time.Second, time.Second
 
 // fact is something of which more is better.
 type fact struct {
@@ -84,7 +84,7 @@ func (s *site) settle() api.Status {
 	throttle, err := s.admin.Throttle(s.Ctx)
 	s.Must(err)
 
-	status := s.awaitStatus(patience, func(now api.Status) bool { return workOf(now, throttle.Paused) == "" })
+	status := s.awaitStatus(longTimeout, func(now api.Status) bool { return workOf(now, throttle.Paused) == "" })
 	if work := workOf(status, throttle.Paused); work != "" {
 		s.isSpent = true
 		s.T.Fatalf("expected the site to come to rest, got: %s", work)
@@ -170,7 +170,7 @@ func (s *site) isNamedByRefusal(host string) bool {
 func (s *site) measure(status api.Status) measurement {
 	m := measurement{amounts: map[fact]int{}, volumes: map[string]string{}}
 
-	for _, name := range s.writers(patience) {
+	for _, name := range s.writers(longTimeout) {
 		m.note(writes(name), true)
 		m.note(follows(name), s.hosts[name].canFollow())
 	}
@@ -215,7 +215,7 @@ func (s *site) handOver() {
 
 		return err
 	})
-	s.awaitStatus(patience, func(now api.Status) bool { return now.Leader != former })
+	s.awaitStatus(longTimeout, func(now api.Status) bool { return now.Leader != former })
 	s.settle()
 }
 
@@ -226,7 +226,7 @@ func (s *site) logInAgain(m measurement) (lost []string) {
 		h.logOut(s.Ctx)
 	}
 
-	followers := s.writers(patience)
+	followers := s.writers(longTimeout)
 	for name := range s.hosts {
 		if slices.Contains(followers, name) {
 			continue

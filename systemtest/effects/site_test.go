@@ -73,7 +73,7 @@ func newSite(t *testing.T, binary string) *site {
 
 	s.admin, err = api.NewClient(addresses, token.Token)
 	s.Must(err)
-	s.admin.Retry, s.admin.Accept = patience, api.HarmKinds()
+	s.admin.Retry, s.admin.Accept = longTimeout, api.HarmKinds()
 
 	t.Cleanup(s.admin.Close)
 	t.Cleanup(func() { s.closeHostsExcept(nil) })

@@ -10,7 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-func TestWhatTheFileLacksIsRemovedOnlyAsItsFormatAndFlagSay(t *testing.T) {
+func TestWhatTheFileLacksIsRemovedOnlyIfItsFormatAndFlagAllowIt(t *testing.T) {
 	const (
 		numbered = "format: 1\n"
 		exact    = numbered + "x-exact: 1\n"

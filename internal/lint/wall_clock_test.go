@@ -19,7 +19,9 @@ var wallClockReaders = map[string]string{
 		accounts.RecordNow auditlog.add auditlog.submitSummaries standby.saveVolumes
 		notify.SendTest monitor.TestReceiver nodes.SetTunables volumes.takeForCaller
 		volumes.TakeSafetySnapshot outages.recordOutage schedules.takeSnapshots catalogbackup.tryServer
-		catalogcheck.record auditlog.Submission monitor.commit`,
+		catalogcheck.record auditlog.Submission`,
+	"it dates the record of a task, on which no work depends; a date in the future only delays the result": `
+		monitor.commit`,
 	"it dates the commands that bring no time of their own": `
 		cluster.Propose memcluster.apply`,
 	"it only measures a duration within the process, by the monotonic reading": `

@@ -60,6 +60,7 @@ const (
 	TaskDrain         = "drain"         // empties a pool or a node
 	TaskReplace       = "replace"       // empties a pool or a node, and then removes it
 	TaskMaintenance   = "maintenance"
+	TaskJoin          = "join"       // waits for a machine that has joined to start as a node
 	TaskRekey         = "rekey"      // gives all nodes new keys
 	TaskEncryption    = "encryption" // reconnects replication sessions after their encryption or keys change
 
@@ -78,7 +79,7 @@ func TaskKinds() []string {
 	return []string{TaskResync, TaskMove, TaskScrub, TaskRestore, TaskFlatten, TaskSnapshotCopy, TaskBackup,
 		TaskBackupRestore, TaskBackupCheck, TaskBackupDelete, TaskBackupClean, TaskBackupLocks, TaskDrain, TaskReplace,
 		TaskMaintenance, TaskRekey, TaskEncryption, TaskDiskEncryption, TaskStandbyCopy, TaskPromotion, TaskUpdate,
-		TaskSiteRestore}
+		TaskSiteRestore, TaskJoin}
 }
 
 // The states of tasks.

@@ -107,11 +107,11 @@ func TestNeverHalfAVolume(t *testing.T) {
 		ExportShare{1, ShareExport{share.ID, rules}}, m.cut("s", v.ID), BeginRollback{Epoch: 1, Volume: v.ID},
 		ExportSnapshot{Epoch: 1, Volume: v.ID}, SetServer{Volume: v.ID, Server: n[1].ID},
 		ResizeVolume{Epoch: 1, Volume: v.ID}, ChangeOutcomes{Epoch: 1, Volume: v.ID},
-		ChangeReservations{Epoch: 1, Volume: v.ID},
+		ChangeReservations{Epoch: 1, Volume: v.ID}, BeginFileRestore{Volume: share.ID},
 	}
 	harmless := map[string]string{
 		"it needs a snapshot or an export, and the volume has none": `change-sources drop-snapshot end-source
-			prune-snapshots set-flatten set-snapshot set-whole went-back record-pruned`,
+			prune-snapshots set-flatten set-snapshot set-whole went-back record-pruned end-file-restore`,
 		"it is about a restored catalog, in which no restore goes on": "adopt-volume find-snapshot",
 		"it takes the volume from hosts": `demote-volumes remove-export take-away unexport-share unexport-snapshot unmap-lun
 			withdraw hold-served-volumes`,

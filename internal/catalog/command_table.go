@@ -97,6 +97,8 @@ var commandTable = map[string][]commandType{
 	"tasks": {
 		commandOf[TrackTasks]("track-tasks", TaskResultsSince),
 		commandOf[EndTask]("end-task", TaskResultsSince),
+		commandOf[BeginFileRestore]("begin-file-restore", FileRestoresSince),
+		commandOf[EndFileRestore]("end-file-restore", FileRestoresSince),
 	},
 
 	"labels": {

@@ -81,6 +81,7 @@ func (s *State) beginRollback(c Command, b BeginRollback) error {
 	isFirst := v.Rollback == nil
 	v.Rollback, v.Cursors.Rollback = &b.Rollback, 0
 	v.RolledBackTo = ids.ID{}
+	v.endFileRestore("the share was rolled back")
 	s.setVolume(v)
 	if v.Share {
 		if err := s.beginShareRollback(&v, b.Tree); err != nil {

@@ -63,6 +63,8 @@ func (s *State) guardSuspended(b Body) error {
 		id = b.Volume
 	case BeginRollback:
 		id = b.Volume
+	case BeginFileRestore:
+		id = b.Volume
 	case RenameVolume:
 		id = b.Volume
 	case SetLabels:

@@ -32,7 +32,7 @@ var harmlessWhileSuspended = map[string]string{
 	"a volume that is being restored cannot be demoted": `RestoreDone RestoreFailed RestoreProgress ResumeRestore
 		SwitchRestore OpenImport CheckpointImport FinishImport`,
 	"they only record something about the volume": `AddEvents KeepVolume RecordBootTest ReportConnector SetAlarms
-		SetPreferredServers RaiseIncident AcknowledgeIncidents RecordCorruption AcceptLoss TrackTasks`,
+		SetPreferredServers RaiseIncident AcknowledgeIncidents RecordCorruption AcceptLoss TrackTasks EndFileRestore`,
 	"they are the pair's own commands": `ActivateVolumes BeginCopies DemoteVolumes MakeShare RecordCopies SaveCut
 		TrashStandbyVolume HoldServedVolumes`,
 }
@@ -74,7 +74,7 @@ func TestSuspendedVolumes(t *testing.T) {
 		MapLUN{Epoch: epoch, Volume: id}, ExportSnapshot{Epoch: epoch, Volume: id}, BeginRollback{Epoch: epoch,
 			Volume: id},
 		RenameVolume{epoch, id, "other"}, SetLabels{Volume: id}, SetGuest{Volume: id}, SetDurability{Volume: id},
-		ResetShareClock{Epoch: epoch, Volume: id},
+		ResetShareClock{Epoch: epoch, Volume: id}, BeginFileRestore{Volume: id},
 		SetUse{Volume: id}, SetServer{Volume: id}, DeleteVolume{Epoch: epoch, Volume: id},
 		ResizeVolume{Epoch: epoch, Volume: id, Size: 1 << 40}, take(ByPerson, ids.ID{}), take(BySchedule, ids.ID{}),
 		take(ByItself, ids.New()), RevokeAccess{Serving: m.s.Volumes[id].Servings,

@@ -248,6 +248,8 @@ type Volume struct {
 	Rollback *Rollback `json:"GoingBack,omitempty"`
 	// RolledBackTo is the snapshot of the latest rollback, if that was finished.
 	RolledBackTo ids.ID `json:"RolledBackTo,omitzero"`
+	// FileRestore is the latest restore of files into the share, or nil.
+	FileRestore *FileRestore `json:"FileRestore,omitempty"`
 	// Scrub is the report of the last complete scrub, or nil if there was none. It is never changed in place.
 	Scrub *ScrubReport `json:"Scrub,omitempty"`
 	// ScrubDeadline is when the scrub that is due counts as overdue. It is zero while no scrub is known to be due.

@@ -142,6 +142,7 @@ func (v Volume) asForeign() Volume {
 	v.Cursors, v.ScrubDeadline = Cursors{}, time.Time{}
 	v.Scratch = false // it may have become an ordinary volume since then
 	v.Leaving, v.Retired = nil, nil
+	v.endFileRestore("the catalog was restored")
 	v.endEligibility()
 	v.Version++
 	return v

@@ -171,6 +171,7 @@ func (s *State) deleteVolume(c Command, b DeleteVolume) error {
 	if s.SkipsTrash(v, c.Time) {
 		b.Keep = 0
 	}
+	v.endFileRestore("the share was deleted")
 	t := TrashedVolume{Volume: v, Since: s.Index, Time: c.Time, Until: s.ExpiryClock + b.Keep}
 	hasClones := s.HasClones(v.ID)
 	if hasClones {

@@ -379,6 +379,8 @@ const (
 const (
 	// TaskResultsSince adds State.Tasks with its commands, Removal.Keep and Volume.RolledBackTo.
 	TaskResultsSince = 28
+	// FileRestoresSince adds Volume.FileRestore with its commands.
+	FileRestoresSince = 28
 	// From GrowingChecksumLogsSince on, a checksum log starts small, and grows with the writes.
 	GrowingChecksumLogsSince = 28
 	// From SealedSecretsSince on, backups of the catalog have their secrets sealed (SetCatalogKey).

@@ -205,6 +205,7 @@ func (s *State) forceVolume(b ForceVolume) (Result, error) {
 	v.StaleReplicas = nil // no other replica was ever in sync in this lineage
 	v.updateStaleReplicas(nil, time.Time{})
 	v.restartRestore() // the replica may lack what was written
+	v.endFileRestore("the share was forced")
 	v.Cursors = Cursors{}
 	s.voidCopy(&v)
 	if v.Rollback != nil && !v.Rollback.canFinishIn(s.Snapshots[v.ID], b.Place.Pool) {

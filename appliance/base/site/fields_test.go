@@ -60,7 +60,8 @@ const state = `
 	TaskRecord: Audit Began Call Details Event ID Key Kind Request State Title Volume Why
 	AuditSubmission: AuditSerial Category Entry
 	Removal: Keep
-	Volume: RolledBackTo
+	Volume: FileRestore RolledBackTo
+	FileRestore: Before Bytes Delete Ended Failure Name Original Path Repository Request Source Stayed To Until
 	PoolArrival: Epoch Pool
 	BackupStats: Changed Damaged Full Read Seconds Sent Size
 	BackupID: Snapshot Volume

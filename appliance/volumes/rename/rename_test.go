@@ -100,6 +100,9 @@ var unaffected = map[string]string{
 	"it is what Proxmox has told of a guest, and Volume.Name says that Proxmox loses the disk": `Guest.Config
 		Guest.Firewall Guest.ID Guest.Name Guest.Prefix Guest.Type GuestDisk.Key GuestDisk.Volume BootTest.Result
 		BootTest.Why FreezeFailures.Why`,
+	"it is about a restore of files, which knows the share by id": `FileRestore.Before FileRestore.Failure
+		FileRestore.Name FileRestore.Original FileRestore.Path FileRestore.Repository FileRestore.Request
+		FileRestore.Source FileRestore.To`,
 	"it is about a key server, which follows its node to a new name": "KeyServer.Node KeyServer.URL ServerKey.Advert",
 	"it is for a login": `Export.CHAPUser Host.CHAPUser Host.MutualUser Receiver.ClientID Receiver.User User.Password
 		SecondFactor.Key State.SecondFactors`,

@@ -1,7 +1,5 @@
 package api
 
-import "context"
-
 // CatalogComparison is the result of comparing the catalogs of the nodes at one index of the log.
 type CatalogComparison struct {
 	Index uint64 `json:"index"`
@@ -46,14 +44,11 @@ type DifferingFile struct {
 	ReferencePath string `json:"reference_path,omitempty"` // on the reference; absent: it lacks the file
 }
 
+// CompareCatalogsEndpoint compares the catalogs of the nodes now. A difference is no error.
 var CompareCatalogsEndpoint = declare[None, None, CatalogComparison](row{
 	pattern: "POST /v1/catalog/compare", at: leaderAnyway, may: admin, names: "-",
 	does:     "compares the catalogs of the nodes, and begins or ends the warning catalog-differs",
+	client:   "CompareCatalogs",
 	audit:    []string{"compared the catalogs of the nodes"},
 	commands: []string{"catalog compare"},
 })
-
-// CompareCatalogs compares the catalogs of the nodes now. A difference is no error.
-func (c *Client) CompareCatalogs(ctx context.Context) (CatalogComparison, error) {
-	return ask(ctx, c, CompareCatalogsEndpoint)
-}

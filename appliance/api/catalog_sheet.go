@@ -1,7 +1,5 @@
 package api
 
-import "context"
-
 // AskCatalogSheet is the body of POST /v1/catalog/sheet.
 type AskCatalogSheet struct {
 	// NewKey gives the cluster another key at once. Earlier backups of the catalog still need the former one.
@@ -15,7 +13,8 @@ type ConfirmCatalogSheet struct {
 
 var CatalogSheetEndpoint = post[AskCatalogSheet, ClusterSheet](row{
 	pattern: "POST /v1/catalog/sheet", at: leader, may: admin, names: "-",
-	does: "returns the recovery sheet whose key opens the secrets in backups of the catalog",
+	does:   "returns the recovery sheet whose key opens the secrets in backups of the catalog",
+	client: "CatalogSheet",
 	audit: []string{
 		".new_key=true: changed the key for backups of the catalog",
 		"asked for the recovery sheet of the catalog",
@@ -26,16 +25,7 @@ var CatalogSheetEndpoint = post[AskCatalogSheet, ClusterSheet](row{
 var ConfirmCatalogSheetEndpoint = declareAction[None, ConfirmCatalogSheet](row{
 	pattern: "POST /v1/catalog/confirm", at: leader, may: admin, names: "-",
 	does:     "records that an admin has the recovery sheet of the catalog",
+	client:   "ConfirmCatalogSheet(key)",
 	audit:    []string{"confirmed the recovery sheet of the catalog"},
 	commands: []string{"catalog confirm"},
 })
-
-// CatalogSheet returns the recovery sheet for the backups of the catalog.
-func (c *Client) CatalogSheet(ctx context.Context, a AskCatalogSheet) (ClusterSheet, error) {
-	return send(ctx, c, CatalogSheetEndpoint, a)
-}
-
-// ConfirmCatalogSheet proves that the caller has the recovery sheet for the backups of the catalog.
-func (c *Client) ConfirmCatalogSheet(ctx context.Context, key string) error {
-	return errorOf(send(ctx, c, ConfirmCatalogSheetEndpoint, ConfirmCatalogSheet{key}))
-}

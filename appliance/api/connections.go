@@ -1,7 +1,5 @@
 package api
 
-import "context"
-
 // Connections has what an admin types into a host to connect it to a volume or a share. It contains no secret. Both
 // lists are empty if no host may connect, as with a volume that is not exported, or a standby volume.
 type Connections struct {
@@ -45,12 +43,8 @@ type ConnectionsQuery struct {
 	Snapshot string `query:"snapshot" empty:"refused"` // an exported snapshot, in place of the volume itself
 }
 
-// Connections returns the portals, targets and LUNs of a volume, or the mount addresses of a share.
-func (c *Client) Connections(ctx context.Context, volume string, q ConnectionsQuery) (Connections, error) {
-	return ask(ctx, c, with(GetConnectionsEndpoint, q), volume)
-}
-
 var GetConnectionsEndpoint = declare[ConnectionsQuery, None, Connections](row{
 	pattern: "GET /v1/volumes/{name}/connections", at: leader, may: reader, names: "-",
-	does: "shows the portals, target and LUN of a volume, or the mount address of a share",
+	does:   "shows the portals, target and LUN of a volume, or the mount address of a share",
+	client: "Connections",
 })

@@ -13,7 +13,8 @@
 // by that declaration, and the subject that answers it binds a handler to it. The server's routes, the OpenAPI document
 // and the manual's list of calls are made from the declarations, too.
 //
-// Package hints adapts the hint of an error to the caller who reads it.
+// Package hints adapts the hint of an error to the caller who reads it. Package clientgen generates most methods of
+// Client from the endpoints.
 //
 // Programs may rely on Client, on its methods and on their types: later versions only add to them. The package builds
 // for Linux, macOS and Windows. Server, Binding, Input, and the names that begin with Server or end with Endpoint are

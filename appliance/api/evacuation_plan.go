@@ -70,16 +70,13 @@ func (q LossQuery) IDs() []string {
 
 func lossQuery(ids []string) LossQuery { return LossQuery{strings.Join(ids, ",")} }
 
+// GetEvacuationPlanEndpoint says what it means to take a node, a pool or a replica out of service. The error is an
+// ErrNotFound if there is no such thing.
 var GetEvacuationPlanEndpoint = declare[PlanQuery, None, EvacuationPlan](row{
 	pattern: "GET /v1/nodes/{name}/evacuation", at: leader, may: reader, names: "-",
-	does: "shows what only a node or a pool has, and where its replicas can go",
+	does:   "shows what only a node or a pool has, and where its replicas can go",
+	client: "EvacuationPlan",
 })
-
-// EvacuationPlan says what it means to take a node, a pool or a replica out of service. The error is an ErrNotFound if
-// there is no such thing.
-func (c *Client) EvacuationPlan(ctx context.Context, node string, q PlanQuery) (EvacuationPlan, error) {
-	return ask(ctx, c, with(GetEvacuationPlanEndpoint, q), node)
-}
 
 // RemoveNodeAccepting is like RemoveNode, and consents to the loss of the last copies with these ids.
 func (c *Client) RemoveNodeAccepting(ctx context.Context, name string, loss []string) error {

@@ -1,7 +1,5 @@
 package api
 
-import "context"
-
 // LoginAttempts says from where logins under one iSCSI name have come, at any node and whether they succeeded or not.
 // Any machine can claim a name, so a person has to check the addresses before they are admitted.
 type LoginAttempts struct {
@@ -11,10 +9,6 @@ type LoginAttempts struct {
 
 var GetLoginAttemptsEndpoint = getList(row{
 	pattern: "GET /v1/login-attempts", at: leader, may: reader, names: "-",
-	does: "lists from where initiators are logged in, or have tried to within a day",
+	does:   "lists from where initiators are logged in, or have tried to within a day",
+	client: "LoginAttempts()",
 }, func(a LoginAttempts) string { return a.Initiator }, func(a LoginAttempts) string { return a.Initiator })
-
-// LoginAttempts lists from where initiators have recently tried to log in.
-func (c *Client) LoginAttempts(ctx context.Context) ([]LoginAttempts, error) {
-	return ask(ctx, c, GetLoginAttemptsEndpoint)
-}

@@ -1,7 +1,5 @@
 package api
 
-import "context"
-
 // PoolBounds has what keeps a pool in a directory from filling its file system. Sizes are in bytes.
 type PoolBounds struct {
 	Size    int64 `json:"size,omitempty"`    // the most that the pool's own files may take; absent: no limit
@@ -26,11 +24,7 @@ func (b SetPoolBounds) namesNode() bool { return b.Node != "" }
 var SetPoolBoundsEndpoint = post[SetPoolBounds, Pool](row{
 	pattern: "POST /v1/pools/bounds", at: namedNode, may: admin, names: "-",
 	does:     "changes the size or the reserve of a pool in a directory",
+	client:   "SetPoolBounds",
 	audit:    []string{"changed the size or the reserve of the pool {.pool} of {.node}"},
 	commands: []string{"pool set"},
 })
-
-// SetPoolBounds changes the size or the reserve of a pool in a directory, while it is in use.
-func (c *Client) SetPoolBounds(ctx context.Context, to SetPoolBounds) (Pool, error) {
-	return send(ctx, c, SetPoolBoundsEndpoint, to)
-}

@@ -1,7 +1,5 @@
 package api
 
-import "context"
-
 // Rebalance is the answer to GET /v1/rebalance, and the body of POST /v1/rebalance.
 type Rebalance struct {
 	Moves []ReplicaMove `json:"moves"` // empty: no move is needed, or none would help
@@ -24,24 +22,19 @@ type ReplicaMove struct {
 	JoinsRooms bool `json:"joins_rooms,omitempty"`
 }
 
+// PlanRebalanceEndpoint returns the moves that would relieve the pools that are filling up, or spread volumes over
+// rooms. It changes nothing.
 var PlanRebalanceEndpoint = get[Rebalance](row{
 	pattern: "GET /v1/rebalance", at: leader, may: reader, names: "-",
-	does: "lists the moves of replicas that would relieve pools that are filling up, or spread volumes over rooms",
+	does:   "lists the moves of replicas that would relieve pools that are filling up, or spread volumes over rooms",
+	client: "PlanRebalance",
 })
 
+// RebalanceEndpoint begins the moves of a plan. It skips those that have begun already, and begins none if one does not
+// fit.
 var RebalanceEndpoint = post[Rebalance, Rebalance](row{
 	pattern: "POST /v1/rebalance", at: leader, may: operator, names: "-",
-	does:  "checks these moves of replicas together, and begins them",
-	audit: []string{"began to rebalance the pools"},
+	does:   "checks these moves of replicas together, and begins them",
+	client: "Rebalance",
+	audit:  []string{"began to rebalance the pools"},
 })
-
-// PlanRebalance returns the moves that would relieve the pools that are filling up, or spread volumes over rooms. It
-// changes nothing.
-func (c *Client) PlanRebalance(ctx context.Context) (Rebalance, error) {
-	return ask(ctx, c, PlanRebalanceEndpoint)
-}
-
-// Rebalance begins the moves of a plan. It skips those that have begun already, and begins none if one does not fit.
-func (c *Client) Rebalance(ctx context.Context, plan Rebalance) (Rebalance, error) {
-	return send(ctx, c, RebalanceEndpoint, plan)
-}

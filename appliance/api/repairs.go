@@ -1,7 +1,5 @@
 package api
 
-import "context"
-
 // RepairQuery is the query of GET /v1/repairs/NAME. NAME is replace-disk, replace-node, make-room, go-alone (force
 // quorum), force-all or force (force a replica).
 type RepairQuery struct {
@@ -46,12 +44,9 @@ type RepairStep struct {
 	Percent int      `json:"percent,omitempty"` // how much of the data is copied; absent: none, or it is not known
 }
 
+// GetRepairEndpoint says where a repair stands. Without a leader, the node that is asked answers from what it knows.
 var GetRepairEndpoint = declare[RepairQuery, None, Repair](row{
 	pattern: "GET /v1/repairs/{name}", at: leaderOrLocal, may: reader, names: "-",
-	does: "shows the steps of a repair, and which one is next",
+	does:   "shows the steps of a repair, and which one is next",
+	client: "Repair",
 })
-
-// Repair says where a repair stands. Without a leader, the node that is asked answers from what it knows.
-func (c *Client) Repair(ctx context.Context, name string, q RepairQuery) (Repair, error) {
-	return ask(ctx, c, with(GetRepairEndpoint, q), name)
-}

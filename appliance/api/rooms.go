@@ -1,7 +1,5 @@
 package api
 
-import "context"
-
 // NodeRoom is the body of POST /v1/nodes/NAME/room, and the answer.
 type NodeRoom struct {
 	// Room is one word of at most 32 letters, digits, hyphens, underscores and dots. If another node has the same word
@@ -21,25 +19,18 @@ type IfRoomFails struct {
 	Hosts []HostLoss `json:"hosts,omitempty"`
 }
 
+// SetRoomEndpoint sets the room of a node, and returns it as it is stored. No replica moves before a Rebalance.
 var SetRoomEndpoint = postTo[NodeRoom, NodeRoom](row{
 	pattern: "POST /v1/nodes/{name}/room", at: leader, may: admin, names: "-",
 	does:     "sets the room of a node, which is its failure domain",
+	client:   "SetRoom",
 	audit:    []string{"set the room of {name} to {.room}"},
 	commands: []string{"node set"},
 })
 
 var ClearRoomEndpoint = act(row{
 	pattern: "DELETE /v1/nodes/{name}/room", at: leader, may: admin, names: "-",
-	does:  "clears the room of a node",
-	audit: []string{"cleared the room of {name}"},
+	does:   "clears the room of a node",
+	client: "ClearRoom",
+	audit:  []string{"cleared the room of {name}"},
 })
-
-// SetRoom sets the room of a node, and returns it as it is stored. No replica moves before a Rebalance.
-func (c *Client) SetRoom(ctx context.Context, node string, r NodeRoom) (NodeRoom, error) {
-	return send(ctx, c, SetRoomEndpoint, r, node)
-}
-
-// ClearRoom clears the room of a node.
-func (c *Client) ClearRoom(ctx context.Context, node string) error {
-	return errorOf(ask(ctx, c, ClearRoomEndpoint, node))
-}

@@ -2,9 +2,12 @@ package api
 
 import "net/http"
 
+// GetStatusEndpoint asks for the state of the cluster. If local is true, the node that is asked answers with only what
+// it knows itself.
 var GetStatusEndpoint = declare[StatusQuery, None, Status](row{
 	pattern: "GET /v1/status", at: leaderOrLocal, may: reader, names: "-",
-	does: "shows the state of the cluster, its nodes and volumes",
+	does:   "shows the state of the cluster, its nodes and volumes",
+	client: "Status(local)",
 })
 
 var GetEventsEndpoint = adapt(row{
@@ -14,7 +17,8 @@ var GetEventsEndpoint = adapt(row{
 
 var RemoveNodeEndpoint = declareAction[RemoveNodeQuery, None](row{
 	pattern: "DELETE /v1/nodes/{name}", at: leader, may: admin, names: "-",
-	does: "takes a node out of the cluster",
+	does:   "takes a node out of the cluster",
+	client: "RemoveNodeWith",
 	audit: []string{
 		"removed the node {name}, and accepted the loss of {.accept_loss}",
 		"removed the node {name}",
@@ -25,6 +29,7 @@ var RemoveNodeEndpoint = declareAction[RemoveNodeQuery, None](row{
 var AddPoolEndpoint = post[NewPool, Pool](row{
 	pattern: "POST /v1/pools", at: namedNode, may: admin, names: "-",
 	does:     "makes a directory of a node a pool",
+	client:   "AddPool",
 	audit:    []string{"added the pool {.path} to {.node}", "added the pool {.path}"},
 	commands: []string{"pool add"},
 })
@@ -59,8 +64,9 @@ var GetVolumeEndpoint = declare[SessionsQuery, None, Volume](row{
 
 var CreateVolumeEndpoint = post[NewVolume, Volume](row{
 	pattern: "POST /v1/volumes", at: leader, may: operator, names: "name",
-	does:  "makes a volume",
-	audit: []string{"created the volume {.name}"},
+	does:   "makes a volume",
+	client: "CreateVolume",
+	audit:  []string{"created the volume {.name}"},
 })
 
 var DeleteVolumeEndpoint = declare[DeleteVolumeQuery, None, Ended](row{
@@ -71,26 +77,32 @@ var DeleteVolumeEndpoint = declare[DeleteVolumeQuery, None, Ended](row{
 
 var ResizeVolumeEndpoint = postTo[NewSize, Volume](row{
 	pattern: "POST /v1/volumes/{name}/size", at: leader, may: operator, names: "{name}",
-	does:  "makes a volume larger",
-	audit: []string{"resized {name} to {.size}"},
+	does:   "makes a volume larger",
+	client: "ResizeVolume",
+	audit:  []string{"resized {name} to {.size}"},
 })
 
 var SetDurabilityEndpoint = postTo[NewDurability, Volume](row{
 	pattern: "POST /v1/volumes/{name}/durability", at: leader, may: operator, names: "{name}",
-	does:  "changes what the acknowledgement of a write means",
-	audit: []string{"set the durability of {name} to {.durability}"},
+	does:   "changes what the acknowledgement of a write means",
+	client: "SetDurability",
+	audit:  []string{"set the durability of {name} to {.durability}"},
 })
 
+// ScrubEndpoint begins a scrub of a volume, or stops the one that is running.
 var ScrubEndpoint = postTo[NewScrub, Scrubbing](row{
 	pattern: "POST /v1/volumes/{name}/scrub", at: leader, may: operator, names: "{name}",
-	does:  "begins a scrub of all allocated data",
-	audit: []string{".stop=true: stopped the scrub of {name}", "started a scrub of {name}"},
+	does:   "begins a scrub of all allocated data",
+	client: "Scrub",
+	audit:  []string{".stop=true: stopped the scrub of {name}", "started a scrub of {name}"},
 })
 
+// ResyncEndpoint starts failed resyncs of a volume again, without waiting for the next automatic attempt.
 var ResyncEndpoint = actWith[Resync](row{
 	pattern: "POST /v1/volumes/{name}/resync", at: leader, may: operator, names: "{name}",
-	does:  "has resyncs that failed tried again now",
-	audit: []string{"restarted the resync of {name}"},
+	does:   "has resyncs that failed tried again now",
+	client: "Resync",
+	audit:  []string{"restarted the resync of {name}"},
 })
 
 // VolumesQuery is the query of GET /v1/volumes.

@@ -49,21 +49,18 @@ func (s VolumeSettings) Rehearsal(volume string) Rehearsal {
 	return r
 }
 
+// SetVolumeEndpoint changes several settings of a volume or a share. If one of them is refused, none changes.
 var SetVolumeEndpoint = postTo[VolumeSettings, Volume](row{
 	pattern: "POST /v1/volumes/{name}/settings", at: leader, may: operator, names: "{name}",
-	does:  "changes several settings of a volume or a share: all of them, or none",
-	audit: []string{"changed settings of {name}"},
+	does:   "changes several settings of a volume or a share: all of them, or none",
+	client: "SetVolume",
+	audit:  []string{"changed settings of {name}"},
 })
 
 var RehearseEndpoint = dryRun[Rehearsal](row{
 	pattern: "GET /v1/rehearsal", at: leader, may: operator, names: "-",
 	does: "shows whether several settings of a volume or a host can be changed now",
 })
-
-// SetVolume changes several settings of a volume or a share. If one of them is refused, none changes.
-func (c *Client) SetVolume(ctx context.Context, volume string, s VolumeSettings) (Volume, error) {
-	return send(ctx, c, SetVolumeEndpoint, s, volume)
-}
 
 // Rehearse returns the error with which a change of one of the settings would be refused now. It changes nothing. The
 // result is also nil if the caller's role does not allow the call.

@@ -55,11 +55,6 @@ type EndShareRules struct {
 	Clients []string `json:"clients"`
 }
 
-// SetShareRule adds or changes the rules for some clients. Unlike ExportShare, it can switch a field off.
-func (c *Client) SetShareRule(ctx context.Context, name string, r NewShareRule) (Share, error) {
-	return send(ctx, c, ExportShareEndpoint, r, name)
-}
-
 // ExportShareTo does atomically for each of the clients what ExportShare does. r.Client is not used.
 func (c *Client) ExportShareTo(ctx context.Context, name string, clients []string, r ShareRule) (Share, error) {
 	n := r.request()

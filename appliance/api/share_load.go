@@ -1,7 +1,5 @@
 package api
 
-import "context"
-
 // ShareLoad names the busiest clients and files of a share, at most ten of each, the busiest first.
 type ShareLoad struct {
 	Share   string       `json:"share"`
@@ -33,12 +31,9 @@ type FileLoad struct {
 	NFSRates
 }
 
-// ShareLoads returns the busiest clients and files of each share that is in use, sorted by the share's name.
-func (c *Client) ShareLoads(ctx context.Context) ([]ShareLoad, error) {
-	return ask(ctx, c, GetShareLoadsEndpoint)
-}
-
+// GetShareLoadsEndpoint returns the busiest clients and files of each share that is in use, sorted by the share's name.
 var GetShareLoadsEndpoint = get[[]ShareLoad](row{
 	pattern: "GET /v1/load/shares", at: leader, may: reader, names: "-",
-	does: "shows the busiest clients and files of each share",
+	does:   "shows the busiest clients and files of each share",
+	client: "ShareLoads",
 })

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
@@ -40,10 +39,6 @@ func (d SiteDescription) Digest(secret string) string {
 
 var GetSiteEndpoint = get[SiteDescription](row{
 	pattern: "GET /v1/site", at: leader, may: reader, names: "-",
-	does: "describes the configuration of the whole site, without secrets",
+	does:   "describes the configuration of the whole site, without secrets",
+	client: "Site",
 })
-
-// Site describes the configuration of the whole site.
-func (c *Client) Site(ctx context.Context) (SiteDescription, error) {
-	return ask(ctx, c, GetSiteEndpoint)
-}

@@ -130,20 +130,24 @@ type TaskQuery struct {
 
 // The handlers of these two calls show a plugin only the tasks of its own volumes.
 
+// GetTaskEndpoint returns a task that is under way, or the result of one that has ended.
 var GetTaskEndpoint = declare[TaskQuery, None, Task](row{
 	pattern: "GET /v1/tasks/{id}", at: leader, may: reader, names: "*",
-	does: "shows how far a task is, or how it has ended",
+	does:   "shows how far a task is, or how it has ended",
+	client: "Task",
 })
 
 var CancelTaskEndpoint = act(row{
 	pattern: "DELETE /v1/tasks/{id}", at: leader, may: operator, names: "*",
-	does:  "cancels a task by the call that stops such work, with the role and the harms of that call",
-	audit: []string{"cancelled the {id}"},
+	does:   "cancels a task by the call that stops such work, with the role and the harms of that call",
+	client: "CancelTask",
+	audit:  []string{"cancelled the {id}"},
 })
 
 var GetTaskKindsEndpoint = get[[]string](row{
 	pattern: "GET /v1/task-kinds", at: leader, may: reader, names: "-",
-	does: "lists the kinds of tasks that the leader's release knows",
+	does:   "lists the kinds of tasks that the leader's release knows",
+	client: "TaskKinds",
 })
 
 // Tasks lists long-running work that is under way, sorted by volume.
@@ -154,21 +158,6 @@ func (c *Client) AllTasks(ctx context.Context) ([]Task, error) {
 	return ask(ctx, c, with(GetTasksEndpoint, tasksQuery{All: true}))
 }
 
-// Task returns a task that is under way, or the result of one that has ended.
-func (c *Client) Task(ctx context.Context, id string, q TaskQuery) (Task, error) {
-	return ask(ctx, c, with(GetTaskEndpoint, q), id)
-}
-
-// CancelTask stops a task.
-func (c *Client) CancelTask(ctx context.Context, id string) error {
-	return errorOf(ask(ctx, c, CancelTaskEndpoint, id))
-}
-
 // OnTask sets a function that is called with the id of each task that a call of this client begins. It must be called
 // before the client is used.
 func (c *Client) OnTask(f func(id string)) { c.onTask = f }
-
-// TaskKinds lists the kinds of tasks that the leader knows.
-func (c *Client) TaskKinds(ctx context.Context) ([]string, error) {
-	return ask(ctx, c, GetTaskKindsEndpoint)
-}

@@ -1,7 +1,5 @@
 package api
 
-import "context"
-
 // ForceAll is the body of POST /v1/cluster/force-volumes.
 type ForceAll struct {
 	// Confirm has the ids of the volumes to force, as a preview has listed them. Without it nothing is changed, and the
@@ -39,11 +37,7 @@ type LeftVolume struct {
 
 var ForceAllEndpoint = post[ForceAll, ForcedAll](row{
 	pattern: "POST /v1/cluster/force-volumes", at: leader, may: admin, names: "-",
-	does:  "forces the volumes whose replicas all answer and agree, after a forced quorum",
-	audit: []string{"forced the volumes whose replicas agree"},
+	does:   "forces the volumes whose replicas all answer and agree, after a forced quorum",
+	client: "ForceAll",
+	audit:  []string{"forced the volumes whose replicas agree"},
 })
-
-// ForceAll previews or forces the volumes whose replicas all answer and agree.
-func (c *Client) ForceAll(ctx context.Context, f ForceAll) (ForcedAll, error) {
-	return send(ctx, c, ForceAllEndpoint, f)
-}

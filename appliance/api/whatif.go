@@ -1,7 +1,5 @@
 package api
 
-import "context"
-
 // These are the values of WhatIf.Command.
 const (
 	IfNodeRemoved    = "node-remove"
@@ -96,13 +94,10 @@ const ObstacleNoVote = "no-vote"
 // ObstacleRestarting says that a node holds the restart lock.
 const ObstacleRestarting = "restarting"
 
+// WhatIfEndpoint predicts the effect of a command, and changes nothing. The error is an ErrNotFound if there is no such
+// node or volume.
 var WhatIfEndpoint = getBy[WhatIf, Effect](row{
 	pattern: "GET /v1/what-if", at: leader, may: reader, names: "-",
-	does: "shows what a command would take away",
+	does:   "shows what a command would take away",
+	client: "WhatIf",
 })
-
-// WhatIf predicts the effect of a command, and changes nothing. The error is an ErrNotFound if there is no such node or
-// volume.
-func (c *Client) WhatIf(ctx context.Context, command WhatIf) (Effect, error) {
-	return ask(ctx, c, with(WhatIfEndpoint, command))
-}

@@ -129,6 +129,7 @@ func TestNeverHalfAVolume(t *testing.T) {
 		"it is about warnings, and holds snapshots": "raise-incident acknowledge-incidents",
 		"it says where, or how, it would be served": "follow set-use",
 		"it changes only words":                     "add-events rename-volume set-alarms set-labels",
+		"it limits only the writes of NFS clients":  "set-user-quotas",
 		"it is refused as an export is":             "reset-share-clock",
 		"it concerns only mapped hosts":             "lift-bar fence-hosts",
 		"it records unreadable ranges":              "accept-loss record-corruption",

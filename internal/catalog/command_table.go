@@ -153,6 +153,7 @@ var commandTable = map[string][]commandType{
 		commandOf[ExportShare]("export-share", firstVersion),
 		commandOf[UnexportShare]("unexport-share", firstVersion),
 		commandOf[ResetShareClock]("reset-share-clock", ShareClockSince),
+		commandOf[SetUserQuotas]("set-user-quotas", UserQuotasSince),
 		commandOf[ChangeTree]("change-tree", firstVersion),
 		commandOf[ChangeSources]("change-sources", AddressesSince),
 		commandOf[OpenTarget]("open-target", IdentitiesSince),

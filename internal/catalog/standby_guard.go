@@ -55,6 +55,8 @@ func (s *State) guardSuspended(b Body) error {
 		id = b.Export.Volume
 	case ResetShareClock:
 		id = b.Volume
+	case SetUserQuotas:
+		id = b.Volume
 	case MapLUN:
 		id = b.Volume
 	case SetMapReadOnly:

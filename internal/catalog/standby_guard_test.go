@@ -74,7 +74,7 @@ func TestSuspendedVolumes(t *testing.T) {
 		MapLUN{Epoch: epoch, Volume: id}, ExportSnapshot{Epoch: epoch, Volume: id}, BeginRollback{Epoch: epoch,
 			Volume: id},
 		RenameVolume{epoch, id, "other"}, SetLabels{Volume: id}, SetGuest{Volume: id}, SetDurability{Volume: id},
-		ResetShareClock{Epoch: epoch, Volume: id}, BeginFileRestore{Volume: id},
+		ResetShareClock{Epoch: epoch, Volume: id}, BeginFileRestore{Volume: id}, SetUserQuotas{Volume: id},
 		SetUse{Volume: id}, SetServer{Volume: id}, DeleteVolume{Epoch: epoch, Volume: id},
 		ResizeVolume{Epoch: epoch, Volume: id, Size: 1 << 40}, take(ByPerson, ids.ID{}), take(BySchedule, ids.ID{}),
 		take(ByItself, ids.New()), RevokeAccess{Serving: m.s.Volumes[id].Servings,

@@ -296,6 +296,8 @@ type Volume struct {
 	// GuardsMounts says that a second Windows host may not write, unless Use is UseShared. Volumes that were restored,
 	// or made before version 27, lack it, because their hosts may rely on writing together.
 	GuardsMounts bool `json:"GuardsMounts,omitempty"`
+	// UserQuotas is nil unless an admin has limited the users of this share. It is never changed in place.
+	UserQuotas UserQuotas `json:"UserQuotas,omitempty"`
 	// Guest is the configuration of a guest that has this volume as a disk. It is never changed in place.
 	Guest *Guest `json:"Guest,omitempty"`
 

@@ -402,6 +402,8 @@ const (
 	// ExportHostsSince adds exports that name hosts, whose initiators, CHAP secrets and addresses then hold for them.
 	// It also adds SetMapReadOnly.
 	ExportHostsSince = 28
+	// UserQuotasSince adds SetUserQuotas.
+	UserQuotasSince = 28
 	// PoolBoundsSince adds the size and the reserve of a directory pool.
 	PoolBoundsSince = 28
 	// ProgressMarksSince adds RecordProgress, and the ProgressMark of volumes and of their stale replicas.

@@ -101,7 +101,7 @@ func (s *State) createVolume(c Command, b CreateVolume) error {
 		v.Note, v.Labels = "", nil
 	}
 	v.Forced, v.Corruption, v.HostFence = 0, nil, HostFence{}
-	v.RestoredBackup, v.Withheld = nil, nil
+	v.RestoredBackup, v.Withheld, v.UserQuotas = nil, nil, nil
 	v.ServedOn, v.WithLeader, v.Follows, v.Use = ids.Node{}, false, ids.Node{}, UseUnknown
 	v.GuardsMounts = s.Upgraded >= mountGuardSince && !v.Share && !v.Restoring.IsFromBackup() && v.Standby == nil
 	if v.Source == nil { // a clone may have fewer replicas at first than it is to have

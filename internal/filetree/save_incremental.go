@@ -258,7 +258,7 @@ func OpenTree(in *File, head []byte, check bool) (*Tree, error) {
 		ceil: s.pos(), seq: s.uint(math.MaxInt64), meta: s.pos()}
 	t.free.sum, t.ahead.sum, t.freed.sum = s.pos(), s.pos(), s.pos()
 	for _, open := range []func() error{
-		func() error { return openMap(s, in, check, &t.inodes, inodeForm()) },
+		func() error { return t.openInodes(s, in, check) },
 		func() error { return openMap(s, in, check, &t.texts, textForm()) },
 		func() error { return openMap(s, in, check, &t.entries, entryForm()) },
 		func() error { return openMap(s, in, check, &t.extents, extentForm()) },
@@ -284,6 +284,19 @@ func OpenTree(in *File, head []byte, check bool) (*Tree, error) {
 		return nil, fmt.Errorf("%w: its numbers contradict each other", ErrSnapshot)
 	}
 	return t, nil
+}
+
+// openInodes opens the table of inodes. A check reads all its leaves, and so also gives the sums by user.
+func (t *Tree) openInodes(s *scanner, in *File, check bool) error {
+	err := openMap(s, in, false, &t.inodes, inodeForm())
+	if err != nil || !check || t.inodes.root == nil {
+		return err
+	}
+
+	t.by = new(edit)
+	defer func() { t.by = nil }()
+
+	return t.chargeSaved(rootOf(&t.inodes))
 }
 
 // Evict evicts clean leaves (those that are also on disk) from memory, and returns about how many bytes the remaining

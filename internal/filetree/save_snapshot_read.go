@@ -35,8 +35,9 @@ func Verify(r io.Reader, size int64) error {
 func Read(r io.Reader, size int64, w *Writer) (*Tree, error) {
 	sum := crc32.New(castagnoli())
 	from := &scanSource{r: io.TeeReader(io.LimitReader(r, size-crc32.Size), sum), buf: make([]byte, scanBuffer)}
-	in := &treeReader{more: from, tree: &Tree{}, to: w}
+	in := &treeReader{more: from, tree: &Tree{by: new(edit)}, to: w}
 	in.readTree()
+	in.tree.by = nil
 	if in.need(1); len(in.b) > 0 {
 		in.fail()
 	}
@@ -86,7 +87,10 @@ func (in *treeReader) readTree() {
 	t := in.tree
 	t.size, t.gen, t.next = in.pos(), uint32(in.uint(math.MaxUint32)), in.uint(math.MaxInt64)
 	t.clock, t.ceil, t.seq = in.pos(), in.pos(), in.uint(math.MaxInt64)
-	readMap(in, &t.inodes, inodeForm(), func(Inode) { t.meta += metaInode })
+	readMap(in, &t.inodes, inodeForm(), func(n Inode) {
+		t.meta += metaInode
+		t.charge(n.UID, n.charged())
+	})
 	readMap(in, &t.texts, textForm(), func(text string) { t.meta += int64(len(text)) + 8 })
 	readMap(in, &t.entries, entryForm(), func(d dirent) { t.meta += metaEntry + int64(len(d.name)) })
 	readMap(in, &t.extents, extentForm(), func(extent) { t.meta += metaExtent })

@@ -141,6 +141,7 @@ type Tree struct {
 	order   bmap[number, Key]              // the keys of replies by their numbers, to find the oldest
 
 	uncertain bmap[number, struct{}] // files that may have content that they never had (uncertain.go)
+	usedBy    bmap[number, int64]    // bytes by user id; it is never saved (usage_by_user.go)
 
 	free  spaceSet // reads as zeros on every in-sync member
 	ahead spaceSet // reserved for the leader, which writes to it before a command adds it to a file
@@ -262,8 +263,11 @@ func (t *Tree) MappedEnd(ino uint64) int64 {
 }
 
 func (t *Tree) putInode(ino uint64, n Inode) {
-	if _, had := mapGet(&t.inodes, number(ino)); !had {
+	before, had := mapGet(&t.inodes, number(ino))
+	if !had {
 		t.meta += metaInode
 	}
+
+	t.recharge(before, n)
 	mapSet(&t.inodes, t.by, number(ino), n)
 }

@@ -87,6 +87,9 @@ type UserUsage struct {
 // NearQuota is the percentage from which a user counts as near the limit.
 const NearQuota = 90
 
+// IsNear tells whether the user is near the limit, or beyond it.
+func (u UserUsage) IsNear() bool { return u.Percent() >= NearQuota }
+
 // Percent returns how much of the limit is used, rounded down. It is 0 without a limit.
 func (u UserUsage) Percent() int64 {
 	if u.Limit == Unlimited {

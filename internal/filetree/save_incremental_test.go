@@ -85,9 +85,13 @@ func (s *shelf) put(t *testing.T, r *rand.Rand, tree *Tree) *Tree {
 	if r.IntN(4) > 0 {
 		return tree
 	}
-	got, err := OpenTree(s.file, head, r.IntN(2) == 0)
+	check := r.IntN(2) == 0
+	got, err := OpenTree(s.file, head, check)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if !check { // Only a check counts the space of the users.
+		got.usedBy = tree.usedBy
 	}
 	return got
 }

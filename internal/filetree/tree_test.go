@@ -17,6 +17,7 @@ func compare(t *testing.T, tree *Tree, m *model) {
 	if err := tree.Check(); err != nil {
 		t.Fatal(err)
 	}
+	checkUsedByUsers(t, tree)
 	live := 0
 	for i, n := range mapFrom(&tree.inodes, 0) {
 		ino := uint64(i)

@@ -13,10 +13,10 @@ import (
 
 var _ nfs.ZeroCopyShare = (*Share)(nil)
 
-// WriteZeroCopy implements nfs.ZeroCopyShare.
+// WriteZeroCopy implements nfs.ZeroCopyShare. It carries the writes of NFS clients, so it obeys quotas.
 func (s *Share) WriteZeroCopy(ctx context.Context, r nfs.Ref, off uint64, p []byte, how nfs3.Stable) (nfs.WriteResult,
 	bool, error) {
-	data := payload{bytes: p, how: how, mayRetain: true}
+	data := payload{bytes: p, how: how, obeysQuota: s.cfg.Quota != nil, mayRetain: true}
 	result, err := s.lockAndWrite(ctx, r, off, &data)
 
 	return result, data.isRetained, err
@@ -26,6 +26,7 @@ func (s *Share) WriteZeroCopy(ctx context.Context, r nfs.Ref, off uint64, p []by
 type payload struct {
 	bytes                 []byte
 	how                   nfs3.Stable
+	obeysQuota            bool
 	owner                 any
 	mayRetain, isRetained bool
 }

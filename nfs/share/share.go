@@ -49,7 +49,9 @@ type Config struct {
 	GuestRequests func() int64
 	// TotalMeta returns the sum of filetree.Tree.Meta over all shares. nil means that there is no other share.
 	TotalMeta func() int64
-	Log       *slog.Logger
+	// Quota returns how many bytes the files of a user may take, or 0 for no limit. It must not block. nil means 0.
+	Quota func(uid uint32) int64
+	Log   *slog.Logger
 }
 
 // Share is an open share. It implements nfs.Share. Its own goroutines run from Open to Close.
@@ -80,6 +82,7 @@ type Share struct {
 	spaceFreed     spaceSignal    // wakes writes that wait for space
 	zeroProgress   atomic.Int64   // rises whenever zeroFreedLoop has zeroed something
 	zeroHints      zeroHints      // where clients have written zeros
+	claims         quotaClaims    // what writes in progress hold of the users' quotas
 
 	times    clock
 	files    fileTable
@@ -111,6 +114,7 @@ func Open(ctx context.Context, cfg Config) (*Share, error) {
 	s.pins.init()
 	s.spaceFreed.init()
 	s.files.init()
+	s.claims.byUser = map[uint32]int64{}
 	s.refill, s.commits = make(contextMutex, 1), make(contextMutex, 1)
 	s.zeroed.target = min(max(t.Size()/64&^(filetree.Block-1), minAhead), maxAhead)
 	s.largeArea.target, s.largeArea.isLargeArea = s.zeroed.target, true

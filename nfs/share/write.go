@@ -15,7 +15,7 @@ import (
 
 // Write implements nfs.Share. When it returns, the data and everything needed to read it are durable (nfs3.FileSync).
 // There is one exception: in a memory volume, an unstable write to existing extents within the file's size may be
-// only in memory.
+// only in memory. Restores and uploads use this method, so it obeys no quota.
 func (s *Share) Write(ctx context.Context, r nfs.Ref, off uint64, p []byte, how nfs3.Stable) (nfs.WriteResult, error) {
 	return s.lockAndWrite(ctx, r, off, &payload{bytes: p, how: how, owner: blockwriter.OwnerOf(ctx)})
 }
@@ -34,7 +34,16 @@ func (s *Share) lockAndWrite(ctx context.Context, r nfs.Ref, off uint64, data *p
 			return nfs.WriteResult{}, err
 		}
 
-		return s.write(ctx, f, r, at, merged)
+		w := writeRange{fileRange: fileRange{at, at + int64(len(merged.bytes))}, zeros: zeroRuns(at, merged.bytes)}
+		if merged.obeysQuota {
+			var err error
+			if w.claim, err = s.claimQuota(ctx, r, w); err != nil {
+				return nfs.WriteResult{}, err
+			}
+			defer w.claim.release()
+		}
+
+		return s.write(ctx, f, r, w, merged)
 	}
 
 	for {
@@ -135,16 +144,15 @@ func (s *Share) zeroTail(ctx context.Context, f *fileState, r nfs.Ref) error {
 
 // write allocates space for the data if needed, writes it to the volume, and updates the file's extents, size and
 // mtime. The caller holds the range lock.
-func (s *Share) write(ctx context.Context, f *fileState, r nfs.Ref, off int64, data *payload) (nfs.WriteResult,
+func (s *Share) write(ctx context.Context, f *fileState, r nfs.Ref, w writeRange, data *payload) (nfs.WriteResult,
 	error) {
 	p, how := data.bytes, data.how
-	end := off + int64(len(p))
-	zeros := zeroRuns(off, p)
-	if err := s.punchHoles(ctx, f, s.longRuns(f, zeros)); err != nil {
+	off, end := w.lo, w.hi
+	if err := s.punchHoles(ctx, f, s.longRuns(f, w.zeros)); err != nil {
 		return nfs.WriteResult{}, err
 	}
 
-	at, err := s.placeWrite(ctx, f, r, writeRange{fileRange{off, end}, zeros})
+	at, err := s.placeWrite(ctx, f, r, w)
 	if err != nil {
 		return nfs.WriteResult{}, err
 	}

@@ -72,6 +72,7 @@ func (s *Share) placeWrite(ctx context.Context, f *fileState, r nfs.Ref, w write
 func (s *Share) fillGap(ctx context.Context, f *fileState, w writeRange, g gap,
 	mine []*pendingExtent) ([]*pendingExtent, error) {
 	dataEnd, _ := w.runAt(g.at)
+	g = w.claim.fit(g, dataEnd)
 
 	for {
 		p, err := s.allocateGap(ctx, f, g)

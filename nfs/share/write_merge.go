@@ -179,7 +179,8 @@ func (m *mergedWrite) joinData() *payload {
 		return first
 	}
 
-	all := &payload{bytes: block.Get(int(m.bytes.length())), owner: first.owner, mayRetain: true}
+	all := &payload{bytes: block.Get(int(m.bytes.length())), obeysQuota: first.obeysQuota, owner: first.owner,
+		mayRetain: true}
 	for _, w := range m.writes {
 		copy(all.bytes[w.bytes.lo-m.bytes.lo:], w.data.bytes)
 		all.how = max(all.how, w.data.how)

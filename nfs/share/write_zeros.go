@@ -119,6 +119,7 @@ func (f *fileState) overlapsPending(x filetree.Span) bool {
 type writeRange struct {
 	fileRange
 	zeros []fileRange
+	claim *quotaClaim
 }
 
 // runAt tells whether the write has zeros or data at an offset, and where these end.

@@ -117,6 +117,7 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	s := &Server{parts: cfg, Shares: New(Config{
 		Catalog:   func(v ids.Volume, epoch uint64) share.Catalog { return shareCatalog{c, v, epoch} },
 		TotalMeta: func() int64 { return c.State().TreeMeta() },
+		Quota:     func(v ids.Volume, uid uint32) int64 { return c.State().QuotaOf(v, uid) },
 		Exports:   exports.list, Export: exports.lookUp,
 		Certain: func(ctx context.Context) bool {
 			ctx, cancel := context.WithTimeout(ctx, time.Second)

@@ -42,6 +42,8 @@ type Config struct {
 	// Writable and GuestRequests are passed on in share.Config.
 	Writable      func(ids.Volume) int64
 	GuestRequests func() int64
+	// Quota returns the limit of a user in a share (catalog.State.QuotaOf). It may be nil.
+	Quota func(v ids.Volume, uid uint32) int64
 	// HasEligibleReplica reports whether an absent replica of a share may be readmitted. It may be nil.
 	HasEligibleReplica func(ids.Volume) bool
 	// Snapshots returns the snapshots of a share in the newest state of the catalog. If it is nil, shares have no
@@ -161,6 +163,14 @@ func (s *Shares) snapshotCount(v ids.Volume) int {
 	return len(s.cfg.Snapshots(v))
 }
 
+func (s *Shares) quotasIn(v ids.Volume) func(uid uint32) int64 {
+	if s.cfg.Quota == nil {
+		return nil
+	}
+
+	return func(uid uint32) int64 { return s.cfg.Quota(v, uid) }
+}
+
 // keepOpen opens a share, and reopens it whenever it ends, until ctx ends. A share ends by itself if it cannot learn
 // whether one of its catalog commands was committed.
 func (s *Shares) keepOpen(ctx context.Context, x *servedShare, v ids.Volume, epoch uint64, dev block.Device) {
@@ -168,7 +178,7 @@ func (s *Shares) keepOpen(ctx context.Context, x *servedShare, v ids.Volume, epo
 		sh, err := share.Open(ctx, share.Config{ID: v, Device: dev, Catalog: s.cfg.Catalog(v, epoch), Now: s.cfg.Now,
 			TotalMeta: s.cfg.TotalMeta, MayExpireReplies: func() bool { return s.cfg.Export(v) != nil },
 			Writable: s.cfg.Writable, DefersZeroing: s.zeroingDeferral(v), GuestRequests: s.cfg.GuestRequests,
-			SnapshotCount: func() int { return s.snapshotCount(v) }, Log: s.cfg.Log})
+			SnapshotCount: func() int { return s.snapshotCount(v) }, Quota: s.quotasIn(v), Log: s.cfg.Log})
 		if err == nil {
 			s.set(x, sh)
 			whileClosed := func() {}

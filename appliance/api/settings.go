@@ -21,6 +21,8 @@ type VolumeSettings struct {
 	Server string `json:"server,omitempty" empty:"refused" did:"chose {.server} to serve {name}"`
 	// Durability is "disk" or "memory".
 	Durability string `json:"durability,omitempty" empty:"refused" did:"set the durability of {name} to {.durability}"`
+	// Quotas replaces all quotas of a share, and is as in Volume.
+	Quotas map[string]string `json:"quotas,omitzero" did:"changed the quotas of {name}"`
 }
 
 // Rehearsal is the query of GET /v1/rehearsal, a dry run of changes to the settings of a volume or a host. Empty
@@ -37,8 +39,8 @@ type Rehearsal struct {
 	Beside string `query:"beside"`
 }
 
-// Rehearsal returns the query for a dry run of these settings on a volume. It includes all settings except the note and
-// the labels.
+// Rehearsal returns the query for a dry run of these settings on a volume. It includes all settings except the note, the
+// labels and the quotas.
 func (s VolumeSettings) Rehearsal(volume string) Rehearsal {
 	r := Rehearsal{Volume: volume}
 	for f, value := range reflect.ValueOf(s).Fields() {

@@ -25,6 +25,8 @@ type SiteObject struct {
 	// Secrets has the HMAC-SHA256 of each of its secrets, in hexadecimal. A digest is empty if the caller's role may
 	// not set that secret, or if the secret only serves the object's creation.
 	Secrets map[string]string `json:"secrets,omitempty"`
+	// Remark is a comment for the file, such as who is near a quota. It is no setting.
+	Remark string `json:"remark,omitempty"`
 	// BelongsTo is set for what a plugin manages, which belongs in no file. Its volumes are not described.
 	BelongsTo Owner `json:"belongs_to,omitzero"`
 }

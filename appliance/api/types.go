@@ -204,6 +204,8 @@ type Volume struct {
 	Replicas []Replica `json:"replicas"`
 	// Wanted is how many replicas the volume is to have. Missing ones are rebuilt as soon as a node has space.
 	Wanted int `json:"replicas_wanted,omitempty"`
+	// Quotas has the limits of a share, such as "20G" or "unlimited", by the number of a user or by "default".
+	Quotas map[string]string `json:"quotas,omitempty"`
 	// ShareSpace is present only for a share.
 	ShareSpace *ShareSpace `json:"share_space,omitempty"`
 	// RebuildOn names the nodes that have space for a missing replica. It is present only in the status.

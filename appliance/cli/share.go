@@ -13,11 +13,13 @@ import (
 // shareCmd are the commands for shares.
 type shareCmd struct {
 	List     shareListCmd     `cmd:"" help:"List the shares."`
-	Show     shareShowCmd     `cmd:"" help:"Show a share, and what its top-level directories take."`
+	Show     shareShowCmd     `cmd:"" help:"Show a share, and what its users and its top-level directories take."`
 	Enable   shareEnableCmd   `cmd:"" help:"Switch NFS on at all storage nodes."`
 	Disable  shareDisableCmd  `cmd:"" help:"Switch NFS off again."`
 	Create   shareCreateCmd   `cmd:"" help:"Create a share."`
 	Set      shareSetCmd      `cmd:"" help:"Change the class of a share, or the owner or the mode of its top folder."`
+	Mkdir    shareMkdirCmd    `cmd:"" help:"Create a folder in a share, such as the home folder of a user."`
+	Quota    shareQuotaCmd    `cmd:"" help:"Limit the space that each user of a share may take."`
 	Resize   shareResizeCmd   `cmd:"" help:"Make a share larger while it is in use."`
 	Delete   shareDeleteCmd   `cmd:"" help:"Delete a share and its files."`
 	Export   shareExportCmd   `cmd:"" help:"Export a share to NFS clients."`
@@ -120,6 +122,7 @@ func showShare(w io.Writer, s api.Share) {
 	for _, warning := range s.Warnings {
 		line("warning", "%s", warning)
 	}
+	showUsers(line, s)
 	for _, u := range s.Usages {
 		line("usage", "%s in %d files: %s", humanize.Size(u.Used), u.Files, u.Name)
 	}

@@ -49,7 +49,7 @@ func TestLinesOfSettings(t *testing.T) {
 		if _, err := parser.Parse(args); err != nil {
 			t.Errorf("%s: %v", line, err)
 		}
-		if row.Scope != settings.OfVolume || row.Command == nil {
+		if row.Scope != settings.OfVolume || row.Command == nil || row.OnlyShares {
 			continue
 		}
 		s := g.Volume.Set.settings()

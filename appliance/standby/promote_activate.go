@@ -1,8 +1,11 @@
 package standby
 
 import (
+	"cmp"
 	"context"
+	"maps"
 
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -42,6 +45,7 @@ func (m *Manager) activate(ctx context.Context, g catalog.Promotion, point catal
 		activated = append(activated, v.Volume)
 		r.export(v.Volume, merged.Volumes[v.Volume])
 		r.shareUse(c, v.Volume)
+		r.copyQuotas(c, v.Volume)
 	}
 
 	baseline := catalog.AccessBaseline{Peer: packBaseline(withPeerVolumes(st, c.access.there, activated))}
@@ -77,6 +81,16 @@ func (r *rehearsal) shareUse(c comparison, id ids.Volume) {
 	described, _ := c.site.Volume(id)
 	if r.st.Volumes[id].Use == catalog.UseExclusive && described.Settings["use"] == string(catalog.UseShared) {
 		r.grant("the use of "+described.Name, catalog.SetUse{Volume: id, Use: catalog.UseShared})
+	}
+}
+
+// copyQuotas gives a share the quotas that it has at the other site. If these cannot be read, it keeps its own.
+func (r *rehearsal) copyQuotas(c comparison, id ids.Volume) {
+	described, _ := c.site.Volume(id)
+
+	quotas, err := settings.ParseQuotas(cmp.Or(described.Settings[settings.Quotas], "{}"))
+	if err == nil && !maps.Equal(quotas, r.st.Volumes[id].UserQuotas) {
+		r.grant("the quotas of "+described.Name, catalog.SetUserQuotas{Volume: id, Quotas: quotas})
 	}
 }
 

@@ -1,6 +1,7 @@
 package uploads
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -32,9 +33,17 @@ func (b *Backend) registerShareChanges(r *subject.Registry) {
 	)
 }
 
-// CreateFolder creates a directory with the owner, the group and the mode of its parent, so that the same clients can
-// use it.
+// CreateFolder creates a directory. By default it gets the owner, the group and the mode of its parent, so that the
+// same clients can use it. One that is made for a user is private.
 func (b *Backend) CreateFolder(ctx context.Context, request, name string, n api.NewFolder) error {
+	uid, gid, mode, err := api.ShareOwner{Owner: n.Owner, Mode: n.Mode}.Parse()
+	if err != nil {
+		return err
+	}
+	if uid != nil && mode == nil {
+		mode = new(uint32(0o700))
+	}
+
 	s, err := b.openShare(ctx, name)
 	if err != nil {
 		return err
@@ -45,7 +54,8 @@ func (b *Backend) CreateFolder(ctx context.Context, request, name string, n api.
 		return err
 	}
 
-	attr := nfs3.SetAttr{Mode: new(parent.Attr.FileMode & 0o7777), UID: &parent.Attr.UID, GID: &parent.Attr.GID}
+	attr := nfs3.SetAttr{Mode: cmp.Or(mode, new(parent.Attr.FileMode&0o7777)), UID: cmp.Or(uid, &parent.Attr.UID),
+		GID: cmp.Or(gid, &parent.Attr.GID)}
 	_, err = s.Mkdir(ctx, callerOf(request, "mkdir", n.Path), at, attr)
 
 	return s.explain(n.Path, err)

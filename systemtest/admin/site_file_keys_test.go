@@ -61,6 +61,7 @@ map entry | lun map mapped esx2
 map entry | lun unmap mapped esx1
 share note labels | volume set docs --note x --label a=b
 share durability | volume set docs --durability memory
+share quotas | share quota docs 8M --user 1000
 share owner mode | share set docs --owner 7:7 --mode 770
 share-rule read_only | share export docs --client 192.0.2.0/24 --read-only
 share-rule squash | share export docs --client 192.0.2.0/24 --squash none

@@ -51,6 +51,8 @@ var adminCommands = map[string][]string{
 	"POST /v1/shares/{name}/rules": {"share export SHARE --yes --client NETWORK --squash none --writable --insecure",
 		"share export SHARE --yes --client NETWORK --read-only --secure",
 		"share export SHARE --yes --client NETWORK --squash all --anon-uid 1000"},
+	"POST /v1/shares/{name}/quotas": {"share quota SHARE 8M", "share quota SHARE none",
+		"share quota SHARE 16M --user 1000"},
 	"POST /v1/shares/{name}/unexport": {"share unexport SHARE --yes --client NETWORK"},
 	"DELETE /v1/shares/{name}/rules":  {"share unexport SHARE --yes"},
 }

@@ -9,6 +9,7 @@ func (b *Backend) Register(r *subject.Registry) {
 	b.registerLoad(r)
 	b.registerLocks(r)
 	b.registerOwner(r)
+	b.registerQuotas(r)
 	b.registerRules(r)
 	b.registerUncertainFiles(r)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// rig is a cluster in memory with the volume vm1 and the host pve1. It implements Node.
+// rig is a cluster in memory with the volume vm1, the share files and the host pve1. It implements Node.
 type rig struct {
 	*memcluster.Cluster
 	settingstest.Checks
@@ -25,7 +25,10 @@ type rig struct {
 
 func newRig(t *testing.T) *rig {
 	c := memcluster.New(t, memcluster.Shape{Witness: true})
-	c.Volume("vm1", 1<<30, c.Nodes[0], c.Nodes[1])
+	vm1 := c.Volume("vm1", 1<<30, c.Nodes[0], c.Nodes[1])
+	share := catalog.Volume{ID: ids.NewVolume(), Lineage: ids.NewLineage(), Name: "files", Size: 1 << 30,
+		Region: 1 << 20, Logical: 4096, Share: true, Replicas: vm1.Replicas}
+	c.Do(catalog.CreateVolume{Epoch: c.State().Epoch, Volume: share})
 	c.Do(catalog.PutHost{Host: catalog.Host{Name: "pve1", IQNs: []string{"iqn.2026-01.test:pve1"}}}, catalog.NewRules())
 	r := &rig{Cluster: c, Checks: settingstest.Checks{State: c.State}}
 	r.calls = &Calls{Requests: c.Nodes[0].Requests(), Node: r}
@@ -55,7 +58,18 @@ func (r *rig) owner(s Scope) Owner {
 	return Owner{State: r.State(), Name: name, Volume: v}
 }
 
-// examples returns the example of each setting of a volume that has a command.
+// ownerOf returns something that can have the setting of a row.
+func (r *rig) ownerOf(row Row) Owner {
+	if !row.OnlyShares {
+		return r.owner(row.Scope)
+	}
+
+	v, _ := r.State().VolumeNamed("files")
+
+	return OwnerOf(r.State(), v)
+}
+
+// examples returns the example of each setting of a volume or a share that has a command.
 func examples() Values {
 	all := Values{}
 	for _, row := range Rows(OfVolume) {
@@ -94,11 +108,11 @@ func TestRows(t *testing.T) {
 			continue
 		}
 		r := newRig(t)
-		if got := row.Read(r.owner(row.Scope)); got != row.Default || row.Example == row.Default {
+		if got := row.Read(r.ownerOf(row)); got != row.Default || row.Example == row.Default {
 			t.Errorf("%s is %q at first, and its example is %q", row.Name, got, row.Example)
 		}
-		err := r.calls.Set(t.Context(), "request", r.owner(row.Scope), Values{row.Name: row.Example})
-		if got := row.Read(r.owner(row.Scope)); err != nil || got != row.Example {
+		err := r.calls.Set(t.Context(), "request", r.ownerOf(row), Values{row.Name: row.Example})
+		if got := row.Read(r.ownerOf(row)); err != nil || got != row.Example {
 			t.Errorf("%s is %q: %v", row.Name, got, err)
 		}
 	}
@@ -113,15 +127,16 @@ func TestREST(t *testing.T) {
 	}
 	for name, value := range all {
 		r, s := newRig(t), request[api.VolumeSettings](t, Values{name: value})
-		before, _ := r.VolumeChanged(t.Context(), r.owner(OfVolume).Volume.ID, nil)
-		after, err := r.calls.SetVolume(t.Context(), "request", "vm1", s)
-		if got := Of(r.owner(OfVolume))[name]; err != nil || got != value {
+		row, _ := Named(name)
+		before, _ := r.VolumeChanged(t.Context(), r.ownerOf(row).Volume.ID, nil)
+		after, err := r.calls.SetVolume(t.Context(), "request", r.ownerOf(row).Name, s)
+		if got := Of(r.ownerOf(row))[name]; err != nil || got != value {
 			t.Errorf("api.VolumeSettings does not set %s: %q, %v", name, got, err)
 		}
 		if got := FromRequest(after)[name]; got != value || FromRequest(before)[name] == value {
 			t.Errorf("api.Volume has %q as %s", got, name)
 		}
-		if FromRequest(s.Rehearsal("vm1"))[name] != value && name != "note" && name != "labels" {
+		if FromRequest(s.Rehearsal("vm1"))[name] != value && name != "note" && name != "labels" && name != Quotas {
 			t.Errorf("api.Rehearsal lacks %s", name)
 		}
 	}
@@ -177,11 +192,13 @@ func TestNoteAndLabels(t *testing.T) {
 // for a volume or a clone names is set, by the record of the volume or by a command.
 func TestNewVolumes(t *testing.T) {
 	r := newRig(t)
-	if err := r.calls.Set(t.Context(), "request", r.owner(OfVolume), examples()); err != nil {
+	ofLUNs := examples()
+	delete(ofLUNs, Quotas)
+	if err := r.calls.Set(t.Context(), "request", r.owner(OfVolume), ofLUNs); err != nil {
 		t.Fatal(err)
 	}
 	source := r.owner(OfVolume)
-	source.Volume.Scratch = true
+	source.Volume.Scratch, source.Volume.UserQuotas = true, catalog.UserQuotas{1000: 4096}
 	clone := Of(Owner{State: r.State(), Volume: Inherited(source.Volume)})
 	maps.Copy(clone, ForClone(source, api.NewClone{}))
 	for _, row := range Rows(OfVolume) {

@@ -47,6 +47,8 @@ type Row struct {
 	Name  string
 	Title string // names the setting for people. For a thing with a name, that name follows: "the use of"
 	Scope Scope
+	// OnlyShares says that a setting of the scope OfVolume is not for LUNs.
+	OnlyShares bool
 	// Fields are the fields of the catalog that hold the setting, as in "Volume.Use", separated by blanks.
 	Fields  string
 	Default string // the value in a new volume, host or cluster
@@ -140,6 +142,9 @@ func Named(name string) (Row, bool) {
 	}
 	return Table()[i], true
 }
+
+// AppliesTo tells whether a volume or a share can have the setting.
+func (r Row) AppliesTo(v catalog.Volume) bool { return v.Share || !r.OnlyShares }
 
 // IsSet tells whether the owner has another value than the default.
 func (r Row) IsSet(o Owner) bool { return r.Read(o) != r.Default }

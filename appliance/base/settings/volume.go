@@ -74,7 +74,7 @@ func volumeRows() []Row {
 		// a volume that hosts have used cannot become a scratch volume
 		Line:    func(Owner, string) string { return "" },
 		Restore: AtCreation, Why: "it goes to the trash when it is deleted",
-	}}
+	}, quotasRow()}
 }
 
 // These are the special values of the settings that otherwise name a node: a volume's serving node, and the node that

@@ -123,7 +123,7 @@ func (d *describer) add(f fields, path ...string) {
 func rowsOf(scope settings.Scope, o settings.Owner) fields {
 	f := fields{}
 	for _, row := range settings.Table() {
-		if row.Scope == scope && row.IsInFile() {
+		if row.Scope == scope && row.IsInFile() && row.AppliesTo(o.Volume) {
 			f[row.Name] = row.Read(o)
 		}
 	}
@@ -166,6 +166,7 @@ func (d *describer) addVolume(v Volume) {
 		f["owner"], f["mode"] = fmt.Sprintf("%d:%d", top.UID, top.GID), fmt.Sprintf("%03o", top.Mode)
 	}
 	d.add(f, section, v.Name)
+	d.Objects[len(d.Objects)-1].Remark = nearQuotaRemark(d.st, record)
 
 	if e := v.ExportIn(d.st); e != nil {
 		d.add(fields{"initiators": []string(e.Initiators), "everybody": len(e.Initiators)+len(e.Hosts) == 0,
@@ -244,4 +245,17 @@ func (d *describer) addUsers() {
 		u := d.st.Users[name]
 		d.add(fields{"role": u.Role, "prefix": u.Prefix, "password": secret{text: "unknown"}}, "users", name)
 	}
+}
+
+// nearQuotaRemark names the users of a share who are near their limits. It has no figures, which change all the time.
+func nearQuotaRemark(st *catalog.State, v catalog.Volume) string {
+	var uids []uint32
+	for _, u := range st.UserUsages(v.ID) {
+		if u.IsNear() {
+			uids = append(uids, u.UID)
+		}
+	}
+	slices.Sort(uids)
+
+	return reasonIf(len(uids) > 0, fmt.Sprint("These users are near their quotas: ", uids))
 }

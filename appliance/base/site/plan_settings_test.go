@@ -43,7 +43,9 @@ func fullSite(t *testing.T) place {
 			Times: schedule.Times{Every: schedule.Day, At: 150, Zone: "UTC"}, BackupTo: ids.ID{9}, Done: night,
 			Keep: schedule.Keep{Last: 1, Hourly: 2, Daily: 3, Weekly: 4, Monthly: 5, Yearly: 6}}})
 	for _, row := range settings.Table() {
-		if row.Command != nil {
+		if row.OnlyShares {
+			p.set("files", row.Name, row.Example)
+		} else if row.Command != nil {
 			p.set(map[settings.Scope]string{settings.OfVolume: "vm1", settings.OfHost: "pve1"}[row.Scope], row.Name,
 				row.Example)
 		}

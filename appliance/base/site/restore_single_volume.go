@@ -16,8 +16,9 @@ type SingleVolume struct {
 	Old     Volume   // its id is zero if its settings are not known
 	New     Volume   // as it is created
 	Exports []string // the command lines that export the new volume as the old one was
-	IsCopy  bool     // the admin has given it a name. Other hosts may use it, so it gets only what it is created with
-	DryRun  bool     // the new volume need not exist, and nothing is changed
+	IsShare bool
+	IsCopy  bool // the admin has given it a name. Other hosts may use it, so it gets only what a clone would
+	DryRun  bool // the new volume need not exist, and nothing is changed
 }
 
 // ApplyVolumeSettings gives a new volume the settings of the old one, and returns notes about those that it does not
@@ -27,7 +28,7 @@ func (c Cluster) ApplyVolumeSettings(ctx context.Context, request string, s Sing
 	record, exists := p.st.Volumes[s.New.ID]
 	if !exists {
 		record = s.New.record()
-		record.Restoring = &catalog.RestoreState{}
+		record.Share, record.Restoring = s.IsShare, &catalog.RestoreState{}
 	}
 	t := settingTarget{Owner: settings.OwnerOf(p.st, record), isComing: true}
 	values := s.Old.values(p.st)
@@ -37,7 +38,7 @@ func (c Cluster) ApplyVolumeSettings(ctx context.Context, request string, s Sing
 			continue
 		}
 		why := cmp.Or(row.Why, reasonIf(s.IsCopy, "the volume has another name"), "the volume was created without it")
-		if row.Restore == settings.ByCommand && !s.IsCopy {
+		if row.Restore == settings.ByCommand && (row.Cloned || !s.IsCopy) {
 			var err error
 			if why, err = c.setNow(ctx, requests.Step(request, row.Name), t, row, value, s.DryRun); err != nil {
 				return nil, err

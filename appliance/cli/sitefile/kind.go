@@ -271,6 +271,7 @@ type object struct {
 	secrets   map[string]string
 	line      int       // in a file
 	belongsTo api.Owner // in a cluster
+	remark    string    // in a cluster
 }
 
 // title returns the names in the object's path, as in "vm1: esx1".

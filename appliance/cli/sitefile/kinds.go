@@ -37,9 +37,9 @@ func Keys() (all []string) {
 }
 
 // rowsOf returns the keys for the rows of the table of settings, and the calls of those that have their own.
-func rowsOf(scope settings.Scope) (keys []key, calls []call) {
+func rowsOf(scope settings.Scope, isShare bool) (keys []key, calls []call) {
 	for _, row := range settings.Rows(scope) {
-		if !row.IsInFile() {
+		if !row.IsInFile() || (row.OnlyShares && !isShare) {
 			continue
 		}
 
@@ -72,7 +72,7 @@ func rowsOf(scope settings.Scope) (keys []key, calls []call) {
 }
 
 func clusterSettings() *kind {
-	keys, calls := rowsOf(settings.OfCluster)
+	keys, calls := rowsOf(settings.OfCluster, false)
 
 	return &kind{name: "settings", pattern: path{"settings"}, keys: keys, changes: calls, isPermanent: true}
 }
@@ -93,7 +93,7 @@ func poolBounds() *kind {
 
 // storage returns what volumes and shares have in common.
 func storage(name, section string, create call, own ...key) *kind {
-	keys, _ := rowsOf(settings.OfVolume)
+	keys, _ := rowsOf(settings.OfVolume, name == "share")
 	size := key{field: "size", parse: parseSize, show: showSize, isRequired: true, onlyGrows: true}
 
 	return &kind{

@@ -33,7 +33,7 @@ func groupMembers() *kind {
 }
 
 func hosts() *kind {
-	keys, calls := rowsOf(settings.OfHost)
+	keys, calls := rowsOf(settings.OfHost, false)
 	calls = append(calls, postTo((*api.Client).SetHostLogin).admittingHosts().adapting(func(v, _ values) {
 		replaceNone(v, "chap_user", "no_chap", "true")
 		replaceNone(v, "mutual_user", "no_mutual", "true")

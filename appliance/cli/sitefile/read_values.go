@@ -34,7 +34,7 @@ func (r *reader) readValue(o object, k key, n *yaml.Node) (err error) {
 	case list:
 		o.values[k.field], err = r.readList(k, n)
 	case table:
-		o.values[k.field], err = r.readTable(n)
+		o.values[k.field], err = r.readTable(k, n)
 	default:
 		o.values[k.field], err = k.read(n)
 	}
@@ -83,7 +83,7 @@ func (r *reader) readList(k key, n *yaml.Node) (string, error) {
 	return asJSON(all), nil
 }
 
-func (r *reader) readTable(n *yaml.Node) (_ string, err error) {
+func (r *reader) readTable(k key, n *yaml.Node) (_ string, err error) {
 	if isNull(n) || (r.hasFormat && n.Kind == yaml.MappingNode && len(n.Content) == 0) {
 		return "", errEmpty
 	}
@@ -93,6 +93,10 @@ func (r *reader) readTable(n *yaml.Node) (_ string, err error) {
 		if all[e.name], err = (key{mayBeEmpty: true}).read(e.value); err != nil {
 			return "", fmt.Errorf("%.80q: %w", e.name, err)
 		}
+	}
+
+	if k.parse != nil {
+		return k.parse(asJSON(all))
 	}
 
 	return asJSON(all), nil

@@ -25,7 +25,7 @@ func objectsOf(d api.SiteDescription) ([]object, error) {
 
 	for _, described := range slices.Concat(d.Objects, d.Infrastructure) {
 		o := object{kind: kindAt(described.Path), path: slices.Clone(described.Path), values: values{},
-			secrets: described.Secrets, belongsTo: described.BelongsTo}
+			secrets: described.Secrets, belongsTo: described.BelongsTo, remark: described.Remark}
 		if o.kind == nil {
 			return nil, errNewer(strings.Join(o.path, " "))
 		}
@@ -122,6 +122,8 @@ func (t tree) add(o object) {
 	if len(content) == 0 {
 		return
 	}
+
+	content[0].HeadComment = strings.Join(strings.Fields(o.remark), " ") // A second line could become a key.
 
 	mapping := t.at(o.path)
 	mapping.Content = append(mapping.Content, content...)

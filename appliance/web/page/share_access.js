@@ -20,7 +20,7 @@ import { guarded } from './owner_guard.js'
 export const everybody = '1777'
 
 /**
- * ownerFields are the fields for the owner and the mode of a share's top folder. now has their first values.
+ * ownerFields are the fields for the owner and the mode of a folder. now has their first values.
  * @type {(now: ShareOwner, when?: (f: Values) => boolean) => object[]}
  */
 export const ownerFields = (now, when) => [

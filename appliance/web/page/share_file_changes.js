@@ -5,6 +5,7 @@ import { shell } from './format.js'
 import { press } from './parts.js'
 import { sure } from './form.js'
 import { withForce } from './force_field.js'
+import { ownerFields, ownerFlags } from './share_access.js'
 import { mayDeleteForGood } from './roles.js'
 
 /** @import { Values } from './guide.js' */
@@ -23,11 +24,17 @@ const onClient = (folder, name) => shell(`/mnt/${folder.share}/${pathIn(folder, 
 const nameField = (label, value) => ({ name: 'name', sentAs: 'path', label, value,
   check: (/** @type {string} */ name) => /\/|^\.\.?$/.test(name) ? 'A name cannot have a slash, or be one or two dots.' : '' })
 
+/** @type {(f: Values) => boolean} */
+const isForUser = f => f.for_user
+
 /** @param {Folder} folder */
-export const createFolderButton = folder => press('Create a folder…', () => sure('Create a folder', 'It gets the owner and the permissions of this folder.', {
-  key: 'file-name-folder', button: 'Create', danger: false, fields: [nameField('Name')],
-  send: (/** @type {Values} */ f) => ({ path: path('shares', folder.share, 'folders'), body: { path: pathIn(folder, f.name) } }),
-  cli: (/** @type {Values} */ f) => `mkdir ${onClient(folder, f.name)}`,
+export const createFolderButton = folder => press('Create a folder…', () => sure('Create a folder', 'Unless it is for a user, it gets the owner and the permissions of this folder.', {
+  key: 'file-name-folder', button: 'Create', danger: false,
+  fields: [nameField('Name'), { name: 'for_user', label: 'For a user', type: 'check', hint: 'Such as a home folder. With mode 700, only its owner can open it.' },
+    ...ownerFields({ mode: '700' }, isForUser)],
+  send: (/** @type {Values} */ f) => ({ path: path('shares', folder.share, 'folders'),
+    body: { path: pathIn(folder, f.name), ...(isForUser(f) && { owner: f.owner, mode: f.mode }) } }),
+  cli: (/** @type {Values} */ f) => `pmsapp share mkdir ${shell(folder.share)} ${shell(pathIn(folder, f.name || 'NAME'))}${isForUser(f) ? ownerFlags(f) : ''}`,
 }))
 
 /** @type {(folder: Folder, entry: Entry) => any[]} */

@@ -12,6 +12,7 @@ import { nfsOn } from './nfs_enable.js'
 import { placement, volumeFrame, volumeTabs } from './volumes.js'
 import { isActive } from './volume_owners.js'
 import { clients, locks } from './share_access.js'
+import { users } from './share_quotas.js'
 import { files } from './share_files.js'
 import { liveFiles, liveFilesHref } from './share_live_files.js'
 
@@ -45,5 +46,5 @@ export function share(name, kind = '', ...rest) {
 }
 
 /** @type {(s: Share, status: Status) => any} */
-const summary = (s, status) => !isActive(s) ? placement(s, status) : [clients(s), locks(s), placement(s, status,
+const summary = (s, status) => !isActive(s) ? placement(s, status) : [clients(s), locks(s), users(s), placement(s, status,
   ['Path', s.path], ['Content', s.used || s.files > 1 ? count(s.files, 'file') : 'The share is empty.'], ['Top folder', s.owner && `owner ${s.owner}, mode ${s.mode}`])]

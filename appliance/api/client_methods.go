@@ -371,8 +371,8 @@ func (c *Client) CreateClone(ctx context.Context, body NewClone) (Volume, error)
 // CreateFolder creates a folder in a share.
 //
 // It calls POST /v1/shares/{name}/folders.
-func (c *Client) CreateFolder(ctx context.Context, name string, path string) error {
-	return errorOf(send(ctx, c, CreateFolderEndpoint, NewFolder{Path: path}, name))
+func (c *Client) CreateFolder(ctx context.Context, name string, body NewFolder) error {
+	return errorOf(send(ctx, c, CreateFolderEndpoint, body, name))
 }
 
 // CreateSchedule has snapshots of volumes made regularly.
@@ -1328,6 +1328,13 @@ func (c *Client) SetPoolBounds(ctx context.Context, body SetPoolBounds) (Pool, e
 // It calls POST /v1/nodes/{name}/pool-class.
 func (c *Client) SetPoolClass(ctx context.Context, name string, body PoolClass) (Pool, error) {
 	return send(ctx, c, SetPoolClassEndpoint, body, name)
+}
+
+// SetQuota sets or removes the quota of one user of a share, or its default quota.
+//
+// It calls POST /v1/shares/{name}/quotas.
+func (c *Client) SetQuota(ctx context.Context, name string, body SetQuota) (Share, error) {
+	return send(ctx, c, SetQuotaEndpoint, body, name)
 }
 
 // SetRepository changes a repository. What the body leaves out stays as it is.

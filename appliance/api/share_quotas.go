@@ -1,7 +1,5 @@
 package api
 
-import "context"
-
 // These words stand among the users and the limits of quotas.
 const (
 	DefaultUser = "default"   // each user without a quota of their own, except root and the anonymous users
@@ -25,12 +23,9 @@ type UserUsage struct {
 
 var SetQuotaEndpoint = postTo[SetQuota, Share](row{
 	pattern: "POST /v1/shares/{name}/quotas", at: leader, may: operator, names: "{name}",
-	does: "sets or removes the quota of one user of a share, or its default quota",
+	does:   "sets or removes the quota of one user of a share, or its default quota",
+	client: "SetQuota",
 	audit: []string{"set the quota of user {.user} in the share {name} to {.limit}",
 		"set the default quota of the share {name} to {.limit}"},
+	ifNoBody: Errorf(ErrInvalid, "send limit", "the body is empty"),
 })
-
-// SetQuota sets or removes the quota of one user of a share, or its default quota.
-func (c *Client) SetQuota(ctx context.Context, name string, q SetQuota) (Share, error) {
-	return send(ctx, c, SetQuotaEndpoint, q, name)
-}

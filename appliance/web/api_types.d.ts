@@ -1380,6 +1380,8 @@ export interface NewExport {
 }
 
 export interface NewFolder {
+  mode?: string
+  owner?: string
   path: string
 }
 
@@ -2540,6 +2542,11 @@ export interface SetPoolBounds {
   size?: number
 }
 
+export interface SetQuota {
+  limit: string
+  user?: string
+}
+
 export interface SetRepository {
   address?: string
   ca?: string
@@ -2674,6 +2681,7 @@ export interface Share {
   open: boolean
   owner?: string
   path: string
+  quotas?: Record<string, string>
   reason?: string
   rebuild_on?: string[]
   remark?: string
@@ -2709,6 +2717,7 @@ export interface Share {
   usages?: Usage[]
   use?: string
   used: number
+  users?: UserUsage[]
   warnings?: string[]
   with_leader?: boolean
   write_cache?: boolean
@@ -2795,6 +2804,7 @@ export interface SiteDifference {
 export interface SiteObject {
   belongs_to?: Owner
   path: string[]
+  remark?: string
   secrets?: Record<string, string>
   values?: Record<string, string>
 }
@@ -3241,6 +3251,13 @@ export interface UserSession {
   this?: boolean
 }
 
+export interface UserUsage {
+  limit?: number
+  near?: boolean
+  uid: number
+  used: number
+}
+
 export interface Verdict {
   harms?: Harm[]
   judged: boolean
@@ -3297,6 +3314,7 @@ export interface Volume {
   maps?: Map[]
   name: string
   note?: string
+  quotas?: Record<string, string>
   reason?: string
   rebuild_on?: string[]
   remark?: string
@@ -3367,6 +3385,7 @@ export interface VolumeSettings {
   durability?: string
   labels?: Record<string, string>
   note?: string
+  quotas?: Record<string, string>
   server?: string
   use?: string
 }

@@ -72,7 +72,7 @@ func (f Facts) Judge(all []warning.Warning) Headline {
 
 	first.Effect = h.Effect
 	if isStoppedByOther {
-		first.Effect = fitSentences(first.Cause.Kind.Effect(), impact)
+		first.Effect = fitSentences(first.Cause.Effect(), impact)
 	}
 
 	if h.Safety != Safe {
@@ -88,7 +88,7 @@ func (f Facts) describeImpact(all []warning.Warning) Headline {
 	h.Claim = f.claimOf(h)
 
 	if w, found := worstCritical(all); found && (h.Safety == Safe || h.reassures) {
-		h.Safety, h.Text, h.Todo = AtRisk, w.Kind.Effect(), ""
+		h.Safety, h.Text, h.Todo = AtRisk, w.Effect(), ""
 	}
 
 	return h

@@ -51,7 +51,7 @@ func (f Facts) EffectOf(p *warning.Problem, all []warning.Warning) string {
 	if a, _ := p.Cause.Args.(warning.Finding); a.About == configuredCertificate || a.About == uploadedCertificate {
 		return "This does not stop guests. Browsers and programs refuse a certificate that is not valid."
 	}
-	return p.Cause.Kind.Effect()
+	return p.Cause.Effect()
 }
 
 // GuestsOf names the guests that a problem concerns: those that one of its warnings is about, and those with a replica

@@ -545,6 +545,7 @@ func clusterStates() []troubled {
 			s.node(1).Machine.HasKeyServer = true
 		}},
 		{"a share that is low on space", func(s *site) { s.fillShare(s.volume("images", InSync, InSync), 90) }},
+		{"a user near the quota", func(s *site) { s.fillQuota(s.volume("office", InSync, InSync), 95) }},
 		{"a full share", func(s *site) { s.fillShare(s.volume("images", InSync, InSync), 100) }},
 		{"a catalog that fills", func(s *site) { s.CatalogFilled = 0.806 }},
 		{"resyncs that are held", func(s *site) {

@@ -25,12 +25,12 @@ func Warnings(f Facts) []warning.Warning {
 		poolWarnings, poolsOverwritten, draining, replicaWarnings, classesLacking, volumeWarnings,
 		volumeDataWarnings, scrubsOverdue, importsStalled, clusterWarnings, maintenanceOverdue, applianceFaults,
 		volumesBackedUp, formerNodes, connectorFaults, corruptionWarnings, poolsNeedingRepairs, credentialsExpiring,
-		lastCopiesAtStake, roomsShared, roomsUnset, volumesWithheld,
+		lastCopiesAtStake, roomsShared, roomsUnset, volumesWithheld, quotasNear,
 	))
 
 	all = slices.DeleteFunc(all, f.isExpected)
 	for i, w := range all {
-		all[i] = f.withRollbackThatFits(w)
+		all[i] = f.inWordsOfItsUsers(f.withRollbackThatFits(w))
 	}
 
 	warning.Sort(all)

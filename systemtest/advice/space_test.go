@@ -20,6 +20,7 @@ func spaceStories() []story {
 			}},
 			{kind: "share-low", advises: "pmsapp share resize", raise: fillShare("low", 14*mib+mib/2)},
 			{kind: "share-full", advises: "pmsapp share resize", raise: fillShare("full", 16*mib)},
+			{kind: "share-quota", advises: "pmsapp share quota", raise: fillQuota},
 			{kind: "snapshots-lost", advises: "pmsapp warning acknowledge", raise: overwriteScheduledSnapshot},
 			{kind: "pool-full", advises: "pmsapp volume purge", confirms: true, raise: fillPoolAndDelete},
 			{kind: "pool-low", advises: "pmsapp pool add", raise: fillMostOfPool},
@@ -66,6 +67,14 @@ func fillShare(share string, size int64) func(*site) placeholders {
 
 		return placeholders{"SIZE": "32M"}
 	}
+}
+
+// fillQuota limits root, who owns the upload, to what it has.
+func fillQuota(s *site) placeholders {
+	larger := fillShare("office", mib)(s)
+	s.run("pmsapp share quota office 1M --user 0")
+
+	return larger
 }
 
 func overwriteScheduledSnapshot(s *site) placeholders {

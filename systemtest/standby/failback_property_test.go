@@ -141,7 +141,7 @@ func (s *site) describe() map[string]string {
 			continue
 		}
 
-		all[share.Name+" share"] = fmt.Sprint(share.Size)
+		all[share.Name+" share"] = fmt.Sprint(share.Size, share.Quotas)
 		for _, rule := range share.Rules {
 			all[share.Name+" to "+rule.Client] = fmt.Sprintf("%+v", rule)
 		}

@@ -42,7 +42,8 @@ func validTexts() fieldTexts {
 		"clients": "192.0.2.0/24", "chap_user": "anna", "chap_secret": officePassword, "password": officePassword,
 		"path": "/srv/new", "by": "/srv/new", "class": "ssd", "room": "attic", "limit": "50", "times": "3",
 		"volumes": "data-1", "group": "esx", "member": "esx2", "owner": "1000:1000", "mode": "770", "quota": "1G",
-		"size size": "1G", "lock_days": "7", "keep_last": "5", "value": "20s"}
+		"size size": "1G", "quota limit": "20G", "quota user": "1000",
+		"lock_days": "7", "keep_last": "5", "value": "20s"}
 }
 
 // otherCommands has the forms whose command makes another first call, by the beginning of their keys, with the reason.

@@ -62,12 +62,44 @@ func (o office) changesFiles() {
 	o.closes("Delete")
 	wantLookup("linux", nfs3.ErrNoEnt)
 
+	o.makesHomeFolderWithQuota(client, root)
+
 	log, err := o.Client().AuditCSV(ctx, api.AuditFilter{})
 	for _, entry := range []string{"created the folder linux", "renamed debian.iso to", "deleted linux in"} {
 		if !strings.Contains(string(log), entry) {
 			o.t.Errorf("the audit log is %s (%v), want %q in it", log, err, entry)
 		}
 	}
+}
+
+func (o office) makesHomeFolderWithQuota(client *nfsclient.Client, top nfs3.Handle) {
+	ctx := o.t.Context()
+
+	o.press("Create a folder…")
+	o.types("Name", "anna")
+	o.ticks("For a user")
+	o.types("Owner", "1000:100")
+	o.closes("Create")
+
+	home, err := client.Lookup(ctx, top, "anna")
+	o.Must(err)
+	if a := home.Attr; a.UID != 1000 || a.GID != 100 || a.FileMode&0o7777 != 0o700 {
+		o.t.Errorf("the folder has %+v, want the owner 1000:100 and the mode 700", a)
+	}
+
+	file, err := client.Create(ctx, nfs3.CreateArgs{Where: nfs3.DirOp{Dir: home.File, Name: "letter"}})
+	o.Must(err)
+	o.Succeeds(client.Setattr(ctx, file.File, nfs3.SetAttr{UID: new(uint32(1000))}, nil))
+	o.Succeeds(client.Write(ctx, file.File, 0, []byte("Dear Bert"), nfs3.FileSync))
+
+	o.tab("Summary")
+	o.press("Set a quota")
+	o.types("Limit", "4K")
+	o.closes("Save")
+	o.sees("The default is 4K for each user", "At the limit")
+	o.look("share-quotas")
+
+	o.call("POST", "/v1/shares/isos/quotas", `{"limit":"none"}`)
 }
 
 func (o office) confirmsUnused(button string) {

@@ -34,7 +34,11 @@ func (s Subject) forAPI() api.Subject {
 
 func (w Warning) guidance() *api.Guidance {
 	d := w.Kind.definition()
-	out := &api.Guidance{Effect: w.Kind.Effect(), Steps: d.stepsOf(w)}
+	out := &api.Guidance{Effect: w.Effect(), Steps: d.stepsOf(w)}
+	for i, step := range out.Steps {
+		out.Steps[i].Text = w.reworded(step.Text)
+	}
+
 	for _, b := range d.buttonsOf(w) {
 		if b.isShownWith(w) {
 			out.Buttons = append(out.Buttons, api.Button(b))

@@ -23,6 +23,8 @@ type Warning struct {
 	Problem *Problem
 	// Likewise names the other volumes whose identical warnings were merged into this one. Only Merge sets it.
 	Likewise []string
+
+	isForPeople bool // see ForPeople
 }
 
 // ID identifies a warning over time, even if its text or severity changes. Warnings with different IDs get separate

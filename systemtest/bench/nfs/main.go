@@ -1,8 +1,9 @@
 // Command nfs compares the NFS service of a cluster of three real daemons, a share with two replicas, with
 // Debian's nfs-ganesha (VFS), which keeps one copy. Both use the same file system. One client with one connection
 // measures one after the other, and the command prints medians and ratios. With -beside it compares two versions of
-// our program in the same way. `make bench-nfs` runs it. It needs root and the Debian packages nfs-ganesha,
-// nfs-ganesha-vfs and rpcbind, and nothing else may run on the machine.
+// our program in the same way, and with -alone -quotas a share with quotas and one without. `make bench-nfs` runs it.
+// It needs root and the Debian packages nfs-ganesha, nfs-ganesha-vfs and rpcbind, and nothing else may run on the
+// machine.
 package main
 
 import (
@@ -26,6 +27,7 @@ var (
 		"other versions of the program, separated by commas, each in a cluster of its "+
 			"own, in turn with -binary")
 	alone  = flag.Bool("alone", false, "without ganesha: ratios are those to the first cluster")
+	quotas = flag.Bool("quotas", false, "add a cluster of -binary whose user has a quota")
 	rounds = flag.Int("rounds", 12, "how often each case is run on each side")
 	length = flag.Duration("time", 400*time.Millisecond, "of one run")
 	size   = flag.Int64("size", 256<<20, "of the files, in bytes")
@@ -101,8 +103,12 @@ func run(ctx context.Context) error {
 	if *otherVersions != "" {
 		programs = append(programs, strings.Split(*otherVersions, ",")...)
 	}
+	if *quotas {
+		programs = append(programs, *program)
+	}
 	for i, path := range programs {
-		ours, err := startOurs(ctx, path, i, filepath.Join(dir, fmt.Sprint("cluster", i)))
+		hasQuota := *quotas && i == len(programs)-1
+		ours, err := startOurs(ctx, path, i, filepath.Join(dir, fmt.Sprint("cluster", i)), hasQuota)
 		if err != nil {
 			return fmt.Errorf("the cluster: %w", err)
 		}

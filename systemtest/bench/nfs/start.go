@@ -24,7 +24,7 @@ import (
 
 // startOurs starts three nodes of the program number i, and makes a share with two replicas, one of them at the
 // leader.
-func startOurs(ctx context.Context, program string, i int, dir string) (*side, error) {
+func startOurs(ctx context.Context, program string, i int, dir string, hasQuota bool) (*side, error) {
 	bin, err := filepath.Abs(program)
 	if err != nil {
 		return nil, err
@@ -45,7 +45,15 @@ func startOurs(ctx context.Context, program string, i int, dir string) (*side, e
 	if i > 0 {
 		s.name = fmt.Sprint("beside ", i)
 	}
-	if err := s.makeShare(ctx, c); err != nil {
+
+	err = s.makeShare(ctx, c)
+	if err == nil && hasQuota {
+		s.name = "with a quota"
+
+		// The client is root, whom the default would spare. The limit is the share's size, so no write is refused.
+		_, err = c.Client().SetQuota(ctx, "bench", api.SetQuota{User: "0", Limit: fmt.Sprint(16 * *size)})
+	}
+	if err != nil {
 		c.Close()
 		return nil, err
 	}

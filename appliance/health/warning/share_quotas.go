@@ -1,0 +1,50 @@
+package warning
+
+import (
+	"fmt"
+
+	"github.com/pmsapp/pmsapp/internal/humanize"
+)
+
+// QuotaLevels has the arguments of QuotaNear.
+type QuotaLevels struct {
+	First []QuotaLevel `json:"users"` // the first ten, the fullest first
+	Count int          `json:"count"`
+	Full  int          `json:"full"` // how many of them have reached their limits
+}
+
+// QuotaLevel is how much of their quota a user has used.
+type QuotaLevel struct {
+	UID     uint32 `json:"uid"`
+	Percent int64  `json:"percent"`
+	Limit   int64  `json:"limit"`
+}
+
+// QuotaNear warns that users of a share have used all or most of their quotas. Its subject is a volume.
+var QuotaNear = declare(declaration[QuotaLevels]{
+	Kind: "share-quota", Level: Warn, Delay: 5, View: "shares", Topic: disks, Cases: []Case{
+		{"A user has used 90 % of a quota.", "Have files deleted, or run `pmsapp share quota`."}},
+	Worse:    "More users are near their limits, or at them.",
+	severity: func(a QuotaLevels) int { return a.Count + a.Full },
+	brief: func(s Subject, a QuotaLevels) Brief {
+		who := fmt.Sprintf("has user %d near the quota", a.First[0].UID)
+		if a.Count > 1 {
+			who = fmt.Sprintf("has %d users near their quotas", a.Count)
+		}
+
+		return NewBrief(who, "Ask them to delete files, or raise the quota.", "pmsapp share show", s.Name).
+			WithSubject("share " + s.Name)
+	},
+	text: func(s Subject, a QuotaLevels) string {
+		var users []string
+		for _, u := range a.First {
+			users = append(users, fmt.Sprintf("user %d has used %d %% of %s", u.UID, u.Percent, humanize.Size(u.Limit)))
+		}
+
+		return fmt.Sprintf("in share %s, %s; have files deleted, or run pmsapp share quota %s SIZE --user %d", s.Name,
+			humanize.Abridged(users, a.Count), s.Name, a.First[0].UID)
+	},
+	effect:   "At the limit, these people cannot save new data. The others go on.",
+	resolved: "no user of %s is near a quota any more",
+	buttons:  func(Subject, QuotaLevels) []Button { return []Button{volumeButton()} },
+})

@@ -39,8 +39,8 @@ type Rehearsal struct {
 	Beside string `query:"beside"`
 }
 
-// Rehearsal returns the query for a dry run of these settings on a volume. It includes all settings except the note, the
-// labels and the quotas.
+// Rehearsal returns the query for a dry run of these settings on a volume. It includes all settings except the note,
+// the labels and the quotas.
 func (s VolumeSettings) Rehearsal(volume string) Rehearsal {
 	r := Rehearsal{Volume: volume}
 	for f, value := range reflect.ValueOf(s).Fields() {

@@ -34,7 +34,8 @@ func quotasNear(f Facts) (out []warning.Warning) {
 				levels.Full++
 			}
 			if levels.Count <= maxNamedUsers {
-				levels.First = append(levels.First, warning.QuotaLevel{UID: u.UID, Percent: u.Percent(), Limit: u.Limit})
+				level := warning.QuotaLevel{UID: u.UID, Percent: u.Percent(), Limit: u.Limit}
+				levels.First = append(levels.First, level)
 			}
 		}
 

@@ -67,14 +67,15 @@ func TestFullShareSpeaksOfThoseWhoUseIt(t *testing.T) {
 		full := all[slices.IndexFunc(all, func(w warning.Warning) bool { return w.Kind == warning.ShareFull.Kind })]
 		for _, effect := range []string{headline.Effect, full.Alert().Guidance.Effect, f.EffectOf(full.Problem, all)} {
 			if !strings.Contains(effect, c.want) || !strings.Contains(full.Text, "pmsapp share resize guests SIZE") {
-				t.Errorf("%s: got %q and %q, want %s, and the share's name unchanged", c.name, effect, full.Text, c.want)
+				t.Errorf("%s: got %q and %q, want %s, and the same name", c.name, effect, full.Text, c.want)
 			}
 		}
 	}
 }
 
 func TestNoWarningOfAShareForPeopleSpeaksOfGuests(t *testing.T) {
-	onlyOfLUNs := strings.Fields(`guest-freeze-fails guest-partly-backed-up guest-proof-failed target-name volume-server`)
+	onlyOfLUNs := strings.Fields(`guest-freeze-fails guest-partly-backed-up guest-proof-failed target-name
+		volume-server`)
 	ofGuests := regexp.MustCompile(`(?i).{0,40}(guest|hypervisor).{0,40}`)
 
 	for _, c := range allStates() {

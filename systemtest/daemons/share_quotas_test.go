@@ -41,7 +41,9 @@ func mountAs(s *testsite.Site, share string, uid uint32) person {
 	cfg.Timeout, cfg.Retry = 3*time.Second, 20*time.Millisecond
 	cfg.Dial = func(ctx context.Context) (net.Conn, error) {
 		next++
-		return (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", s.Nodes[next%len(s.Nodes)].Config.Address.NFS)
+		node := s.Nodes[next%len(s.Nodes)]
+
+		return (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", node.Config.Address.NFS)
 	}
 
 	p := person{Client: nfsclient.New(cfg), site: s}
@@ -67,7 +69,7 @@ func (p person) open(folder, name string) (nfs3.Handle, error) {
 	return made.File, err
 }
 
-// save writes a file with several writes at a time, and returns how many bytes were accepted. The others must get DQUOT.
+// save writes a file with several writes at a time, and returns how many bytes were accepted. The rest must get DQUOT.
 func (p person) save(folder, name string, size int) (accepted int) {
 	p.site.T.Helper()
 
@@ -206,7 +208,7 @@ func TestQuotaHoldsThroughFailoversAndRestarts(t *testing.T) {
 	s.AwaitHealthy()
 
 	for node := range s.Nodes {
-		s.Must(s.Stop(node))
+		s.Must(s.Kill(node))
 	}
 	for node := range s.Nodes {
 		s.Must(s.Start(node))
@@ -255,7 +257,7 @@ func TestQuotaFollowsRollbacksClonesAndRestores(t *testing.T) {
 	s.Run("share quota office 2M")
 	expectHalfUsedIn(s, "office")
 
-	s.Must(s.Stop(0))
+	s.Must(s.Kill(0))
 	other := testsite.New(t, testsite.Options{Nodes: 1, NFS: true, Admin: testsite.OnHost()})
 	other.Run("repository add nas", nas, "--passphrase-file", passphrase)
 	other.Run("backup restore office monday --former-cluster-off")

@@ -32,7 +32,8 @@ func TestDoubtfulQuotasAreRefused(t *testing.T) {
 func TestLUNTakesNoQuotas(t *testing.T) {
 	settings := api.VolumeSettings{Quotas: map[string]string{"default": "1G"}}
 
-	if _, err := newRig(t).calls.SetVolume(t.Context(), "request", "vm1", settings); !errors.Is(err, catalog.ErrNoShare) {
+	_, err := newRig(t).calls.SetVolume(t.Context(), "request", "vm1", settings)
+	if !errors.Is(err, catalog.ErrNoShare) {
 		t.Errorf("got %v, want that vm1 is no share", err)
 	}
 }

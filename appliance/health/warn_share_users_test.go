@@ -75,7 +75,7 @@ func TestFullShareSpeaksOfThoseWhoUseIt(t *testing.T) {
 
 func TestNoWarningOfAShareForPeopleSpeaksOfGuests(t *testing.T) {
 	onlyOfLUNs := strings.Fields(`guest-freeze-fails guest-partly-backed-up guest-proof-failed target-name
-		volume-server`)
+		lun-barred volume-server`)
 	ofGuests := regexp.MustCompile(`(?i).{0,40}(guest|hypervisor).{0,40}`)
 
 	for _, c := range allStates() {

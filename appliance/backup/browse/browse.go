@@ -19,10 +19,15 @@ import (
 	"github.com/pmsapp/pmsapp/nfs/restore"
 )
 
+// callsAtOnce is how many calls of one connection are answered at the same time. A mount has a single connection, so a
+// guest that runs from it would otherwise wait for a distant repository once for each read.
+const callsAtOnce = 16
+
 // Config says what a Server shows.
 type Config struct {
 	Backups []repository.Backup // the oldest first
-	// Open returns the files of a backup. It is called when a client first looks into the backup.
+	// Open returns the files of a backup. It is called when a client first looks into the backup. The files
+	// must be safe for concurrent use.
 	Open func(ctx context.Context, id string) (restore.Source, error)
 	// OnReadError is called, from any goroutine, for each path that could not be read. It is needed because the NFS
 	// client gets only a status code, and often a misleading one.
@@ -70,7 +75,8 @@ func (s *Server) Serve(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	context.AfterFunc(ctx, func() { s.listener.Close() })
-	server := gonfs.Server{Handler: newHandler(newTree(ctx, s.cfg)), Context: ctx, EnabledNFSVersions: []uint32{3}}
+	server := gonfs.Server{Handler: newHandler(newTree(ctx, s.cfg)), Context: ctx, EnabledNFSVersions: []uint32{3},
+		ConcurrentHandlers: callsAtOnce}
 	if err := server.Serve(&ownerOnlyListener{s.listener, ctx}); ctx.Err() == nil {
 		return fmt.Errorf("accepting a connection: %w", err)
 	}

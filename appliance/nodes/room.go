@@ -39,10 +39,6 @@ func (m *Manager) SetRoom(ctx context.Context, request, name string, r api.NodeR
 		return api.NodeRoom{}, err
 	}
 
-	if err := requests.MayWrite(st, catalog.RoomsSince, "a room"); err != nil {
-		return api.NodeRoom{}, err
-	}
-
 	err = m.cfg.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.SetRoom{Node: n.ID, Room: room}})
 
 	return api.NodeRoom{Room: room}, err
@@ -50,14 +46,9 @@ func (m *Manager) SetRoom(ctx context.Context, request, name string, r api.NodeR
 
 // ClearRoom takes a node out of its room.
 func (m *Manager) ClearRoom(ctx context.Context, request, name string) error {
-	st := m.cfg.Cluster.State()
-	n, err := requests.NodeNamed(st, name)
+	n, err := requests.NodeNamed(m.cfg.Cluster.State(), name)
 	if err != nil {
 		return err
-	}
-
-	if st.MayWrite(catalog.RoomsSince) != nil { // No node can have a room yet.
-		return nil
 	}
 
 	return m.cfg.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.SetRoom{Node: n.ID}})

@@ -39,7 +39,7 @@ func TestFormerProgramRemovesANodeThatBlocksTheRaise(t *testing.T) {
 	restartTogether(c, survivors, now)
 	awaitVersion(c, catalog.Floor)
 	files.kept(t, c)
-	c.Refuses("needs the upgrade to be finished", "node set node1 --room a")
+	c.Refuses("needs the upgrade to be finished", "encryption guest-compression on --yes")
 
 	restartTogether(c, survivors, newest)
 	awaitVersion(c, catalog.Floor)

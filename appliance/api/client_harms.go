@@ -20,12 +20,7 @@ func (c *Client) sendOnce(ctx context.Context, base string, call *clientCall, ou
 		kinds := slices.DeleteFunc(KindsOf(refusal.Harms), func(kind HarmKind) bool {
 			return slices.Contains(c.Accept, kind) || slices.Contains(call.confirmed, kind)
 		})
-		if len(kinds) == 0 { // With this error the call goes on to the next address.
-			return Errorf(ErrNoLeader, "upgrade that node, or send the call to another one with --api",
-				"nothing was changed, because %s has an older release, which cannot pass on that you accept harm", base)
-		}
-
-		if c.Confirm == nil {
+		if len(kinds) == 0 || c.Confirm == nil {
 			return err
 		}
 

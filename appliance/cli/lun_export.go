@@ -82,18 +82,14 @@ func (cmd lunExportCmd) Run(e *env) error {
 		if len(cmd.AddInitiator) > 0 || cmd.Change {
 			v, err := findVolume(e, c, cmd.Volume)
 			hasOnlyOwnRule := v.LUN != nil && len(v.LUN.Hosts) == 0 && !namesHosts
-			switch {
-			case err != nil:
-			case len(cmd.AddInitiator) > 0:
+			if err == nil && len(cmd.AddInitiator) > 0 {
 				l, err = withInitiators(v, cmd.AddInitiator, l)
-			case hasOnlyOwnRule:
-				l = repeatUnnamed(l, *v.LUN)
 			}
 			if err != nil {
 				return err
 			}
 			if hasOnlyOwnRule {
-				effect = effectOfChange(*v.LUN, l, nil)
+				effect = effectOfChange(*v.LUN, withUnnamed(l, *v.LUN), nil)
 			}
 		}
 		out, err := c.Export(e.ctx, l)
@@ -203,8 +199,8 @@ func withInitiators(v api.Volume, more []string, asked api.NewLUN) (api.NewLUN, 
 	return l, nil
 }
 
-// repeatUnnamed adds to a change what it does not name, because a leader of 0.6.0 would drop that.
-func repeatUnnamed(l api.NewLUN, old api.LUN) api.NewLUN {
+// withUnnamed adds to a change what it does not name, and what the leader therefore keeps.
+func withUnnamed(l api.NewLUN, old api.LUN) api.NewLUN {
 	if len(l.Initiators) == 0 && !l.Everybody {
 		l.Initiators = old.Initiators
 	}

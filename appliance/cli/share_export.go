@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
@@ -44,11 +43,7 @@ func (cmd shareExportCmd) Run(e *env) error {
 	}
 
 	return e.call(func(c *api.Client) error {
-		before, err := c.Share(e.ctx, cmd.Share)
-		if err != nil {
-			return err
-		}
-		s, err := c.SetShareRule(e.ctx, cmd.Share, cmd.request(prefixes(clients), before.Rules))
+		s, err := c.SetShareRule(e.ctx, cmd.Share, cmd.request(prefixes(clients)))
 		if err != nil {
 			return err
 		}
@@ -69,8 +64,8 @@ func (cmd shareExportCmd) Run(e *env) error {
 	})
 }
 
-// request returns the request for some clients of a share that has these rules.
-func (cmd shareExportCmd) request(clients []string, rules []api.ShareRule) api.NewShareRule {
+// request returns the request for some clients of a share. It names only what was typed.
+func (cmd shareExportCmd) request(clients []string) api.NewShareRule {
 	r := api.NewShareRule{Clients: clients, Squash: *cmp.Or(cmd.Squash, new("")), AnonUID: cmd.AnonUID,
 		AnonGID: cmd.AnonGID, ManageGIDs: cmd.ManageGIDs}
 
@@ -82,25 +77,8 @@ func (cmd shareExportCmd) request(clients []string, rules []api.ShareRule) api.N
 		r.Secure = &cmd.Secure
 	}
 
-	// A leader of 0.6.0 would replace a whole rule, and take the widest value for each absent field. So a new rule
-	// names its defaults, and a change has anon_root, which such a leader refuses.
-	isChange := slices.ContainsFunc(rules, func(old api.ShareRule) bool { return isRuleOf(old, clients) })
-	if !isChange {
-		r.AnonUID, r.AnonGID = cmp.Or(r.AnonUID, new(uint32(api.Nobody))), cmp.Or(r.AnonGID, new(uint32(api.Nobody)))
-		r.Secure = cmp.Or(r.Secure, new(true))
-	}
-
-	r.AnonRoot = isChange || r.Squash != "none" && min(*r.AnonUID, *r.AnonGID) == 0
+	isRoot := func(id *uint32) bool { return id != nil && *id == 0 }
+	r.AnonRoot = isRoot(r.AnonUID) || isRoot(r.AnonGID)
 
 	return r
-}
-
-func isRuleOf(r api.ShareRule, clients []string) bool {
-	own, _ := api.ParseClients(r.Client) // The server has checked it.
-
-	return slices.ContainsFunc(clients, func(client string) bool {
-		named, err := api.ParseClients(client)
-
-		return err == nil && named == own
-	})
 }

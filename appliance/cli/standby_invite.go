@@ -14,7 +14,6 @@ type standbyInviteCmd struct {
 	Volumes []string `help:"Names of volumes, or patterns as in vm-*; by default all that need a backup." placeholder:"PATTERN"`
 	Address []string `help:"Where the standby reaches the API of each storage node; by default at the nodes' own addresses." type:"host-port" placeholder:"HOST:PORT,..."`
 	Replace bool     `help:"Take the access away from the present standby."`
-	askAtStartFlag
 }
 
 func (standbyInviteCmd) examples() []example {

@@ -9,11 +9,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
-// askAtStartFlag asks for what a primary always does. The manual of 0.6.0 has it in its first example.
-type askAtStartFlag struct {
-	AskAtStart bool `help:"A primary always asks its standby after a cold start." hidden:""`
-}
-
 // standbyFlags are the settings of a standby.
 type standbyFlags struct {
 	Limit       *speed   `help:"Pull at most so many bytes a second, as in 2M; 0: no limit." placeholder:"SIZE"`

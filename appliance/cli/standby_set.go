@@ -11,7 +11,6 @@ import (
 
 type standbySetCmd struct {
 	standbyFlags
-	askAtStartFlag
 	Prune  bool `help:"Delete the points that the rules do not keep now, and not with the next point."`
 	DryRun bool `help:"Change nothing, and only show what --prune would delete."`
 }

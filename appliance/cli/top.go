@@ -44,7 +44,7 @@ func (cmd topCmd) Run(e *env) error {
 			// Each node has its own counters, so rates can be computed only from two answers of the same node.
 			if before.Node == now.Node {
 				shares, err := c.ShareLoads(e.ctx)
-				if err != nil && !errors.Is(err, api.ErrNotFound) { // An older leader does not count by client.
+				if err != nil {
 					return err
 				}
 

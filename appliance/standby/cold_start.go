@@ -92,16 +92,6 @@ func (m *Manager) holdServedVolumes(ctx context.Context, st *catalog.State) erro
 	return cmp.Or(failures...)
 }
 
-// checkAskAtStart refuses a call that wants a primary to start without asking its standby.
-func checkAskAtStart(asks *bool) error {
-	if asks == nil || *asks {
-		return nil
-	}
-
-	return api.Errorf(api.ErrInvalid.In("ask_at_start"), "leave that setting out",
-		"a primary always asks its standby after a cold start, or each guest could run at both sites")
-}
-
 // announcePromotion calls all nodes of the former primary at once, and reports whether that site has answered.
 func (m *Manager) announcePromotion(ctx context.Context, former catalog.PeerSite) bool {
 	ctx, cancel := context.WithTimeout(ctx, announceWait)

@@ -1,7 +1,6 @@
 package standby
 
 import (
-	"errors"
 	"testing"
 	"time"
 
@@ -75,16 +74,4 @@ func TestAdminDecidesAfterAColdStart(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestAskingAtStartCannotBeSwitchedOff(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
-		m, off := w.office.leader.m, new(false)
-
-		_, setErr := m.SetStandby(w.ctx, "set", api.SetStandby{AskAtStart: off})
-		_, inviteErr := m.InviteStandby(w.ctx, "invite", api.NewInvitation{Replace: true, AskAtStart: off})
-		if !errors.Is(setErr, api.ErrInvalid) || !errors.Is(inviteErr, api.ErrInvalid) {
-			t.Errorf("the settings give %v, and the invitation %v; want both to be refused", setErr, inviteErr)
-		}
-	})
 }

@@ -1444,7 +1444,6 @@ export interface NewInspection {
 
 export interface NewInvitation {
   addresses?: string[]
-  ask_at_start?: boolean
   every_seconds?: number
   replace?: boolean
   volumes?: string[]
@@ -1831,7 +1830,6 @@ export interface PairPlan {
 
 export interface PairStandby {
   addresses?: string[]
-  ask_at_start?: boolean
   dry_run?: boolean
   keep?: StandbyKeep
   keep_deleted_days?: number
@@ -2607,7 +2605,6 @@ export interface SetSpace {
 
 export interface SetStandby {
   addresses?: string[]
-  ask_at_start?: boolean
   keep?: StandbyKeep
   keep_deleted_days?: number
   limit?: number

@@ -84,22 +84,13 @@ type ReportAck struct {
 	Taken  uint64 `json:"Taken"` // how many reports the leader has taken since the channel began
 }
 
-// OpenParams are the parameters of a TaskOpen. A server of release 0.6.0 uses the three features only if they are set,
-// so the leader always sets them.
-type OpenParams struct {
-	mirror.Params
-	Digests     bool `json:"Digests"`
-	Rejoins     bool `json:"Rejoins"`
-	Eligibility bool `json:"Eligibility"`
-}
-
 // Task is a remote call from the leader to a mirror on a server. Kind names a method of mirror.Mirror, and the fields
 // after Kind are the parameters of that method.
 type Task struct {
 	Service Service  `json:"Service"`
 	Kind    TaskKind `json:"Kind"`
 
-	Params        *OpenParams          `json:"Params,omitempty"`    // TaskOpen
+	Params        *mirror.Params       `json:"Params,omitempty"`    // TaskOpen
 	WaitsForSpace bool                 `json:"MakesRoom,omitempty"` // TaskOpen: Config.RequestSpace is set
 	Joiner        *mirror.Joiner       `json:"Joiner,omitempty"`
 	Within        time.Duration        `json:"Within,omitempty"` // TaskStartResync: the time to reach the joiner

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -94,21 +92,5 @@ func TestOutbox(t *testing.T) {
 		if got, ok := newItems(c.taken, c.first, []int{1, 2, 3}); ok != c.ok || !slices.Equal(got, c.want) {
 			t.Errorf("%+v: %v, %v", c, got, ok)
 		}
-	}
-}
-
-// A server of release 0.6.0 takes a missing field for an unfinished upgrade.
-func TestOpenTaskSwitchesAllFeaturesOnForThePreviousRelease(t *testing.T) {
-	leader := NewOpenerCore(ids.ID{1})
-	if _, err := leader.Open(mirror.Params{Epoch: 1, Generation: 1, Self: serverNode}, false); err != nil {
-		t.Fatal(err)
-	}
-
-	first := leader.Effects()[0].(SendTasks) // It only asks for the server's process.
-	leader.Answered(first, NewServerCore(serverNode, ids.ID{2}).HandleTasks(leaderNode, first.Batch), nil)
-
-	got, err := json.Marshal(leader.Effects()[0].(SendTasks).Batch)
-	if want := `"Digests":true,"Rejoins":true,"Eligibility":true}`; err != nil || !strings.Contains(string(got), want) {
-		t.Errorf("got %s and %v, want parameters that end with %s", got, err, want)
 	}
 }

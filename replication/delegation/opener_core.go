@@ -137,8 +137,7 @@ func (o *OpenerCore) Open(p mirror.Params, waitsForSpace bool) (*Handle, error) 
 	}
 	h := &Handle{c: c, id: id, pendingStarts: map[uint64]Task{}}
 	c.mirrors[id] = h
-	params := &OpenParams{Params: p, Digests: true, Rejoins: true, Eligibility: true}
-	h.addTask(Task{Kind: TaskOpen, Params: params, WaitsForSpace: waitsForSpace})
+	h.addTask(Task{Kind: TaskOpen, Params: &p, WaitsForSpace: waitsForSpace})
 	return h, nil
 }
 

@@ -76,7 +76,7 @@ func (s *ServerCore) acceptService(r *reporter, t Task) {
 		r.add(Report{Service: id, Kind: ReportEnded}.packed(err))
 		return
 	}
-	v := &Served{Service: id, Params: t.Params.Params, WaitsForSpace: t.WaitsForSpace, r: r}
+	v := &Served{Service: id, Params: *t.Params, WaitsForSpace: t.WaitsForSpace, r: r}
 	former := s.services[id.Volume]
 	s.newest[id.Volume], s.services[id.Volume] = id, v
 	s.begun++

@@ -2,7 +2,6 @@ package snapshot
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/block"
@@ -72,7 +71,7 @@ func (b *replicaCopy) addPatch(ctx context.Context, p *part) (err error) {
 	return err
 }
 
-// sendPatches sends the patches that wait, in one command if the replica's release knows that command.
+// sendPatches sends the patches that wait, in one command.
 func (b *replicaCopy) sendPatches(ctx context.Context) error {
 	parts := b.patches
 	if len(parts) == 0 {
@@ -90,21 +89,7 @@ func (b *replicaCopy) sendPatches(ctx context.Context) error {
 	}
 	b.patches = nil
 
-	if !b.refusesLists {
-		_, err := b.sendToTarget(ctx, c)
-		if b.takesLists || !errors.Is(err, peer.ErrInvalid) {
-			b.takesLists = true
-			return err
-		}
-		b.refusesLists = true
-	}
+	_, err := b.sendToTarget(ctx, c)
 
-	for _, p := range parts {
-		c := peer.Command{Kind: peer.PatchSnapshotCopy, Off: p.Off, Len: p.Len, Patch: p.patch}
-		if _, err := b.sendToTarget(ctx, c); err != nil {
-			return err
-		}
-	}
-
-	return nil
+	return err
 }

@@ -84,9 +84,6 @@ type replicaCopy struct {
 	lost    unreadableBlocks
 	sent    int64   // the offset up to which the replica has confirmed the copy
 	patches []*part // the parts after sent that wait for further patches
-	// takesLists says that the replica has accepted a ContinueSnapshotCopy, and refusesLists that it has refused the
-	// first one.
-	takesLists, refusesLists bool
 
 	parts  chan *part          // parts whose reads have begun, in ascending order
 	window *semaphore.Weighted // of copyReadAhead; has the weights of these parts

@@ -15,7 +15,6 @@ import (
 // reorderingSession passes each command on after a random delay, so that commands in flight overtake each other.
 type reorderingSession struct {
 	peer.Session
-	isOld      bool  // it refuses ContinueSnapshotCopy, like release 0.6.0
 	losesEvery int64 // of the commands that change the copy, each with a multiple of this number is lost; 0: none
 
 	seed              uint64
@@ -32,10 +31,6 @@ func (s *reorderingSession) Submit(c *peer.Call) {
 }
 
 func (s *reorderingSession) execute(c peer.Command) peer.Response {
-	if s.isOld && c.Kind == peer.ContinueSnapshotCopy {
-		return peer.Response{Err: peer.ErrInvalid}
-	}
-
 	isLost := false
 	if c.Patch != nil || c.Kind == peer.FillSnapshotCopy || c.Kind == peer.EndSnapshotCopy {
 		if s.changing.Add(1) > 1 {
@@ -69,10 +64,8 @@ func TestCopyKeepsItsOrderWhenCommandsAreReordered(t *testing.T) {
 		to          *reorderingSession
 		mostChanges int64
 	}{
-		"many pieces share a command":   {&reorderingSession{}, 7},
-		"commands are lost":             {&reorderingSession{losesEvery: 2}, 14},
-		"release 0.6.0 gets each alone": {&reorderingSession{isOld: true}, pieces + 2},
-		"release 0.6.0 loses some, too": {&reorderingSession{isOld: true, losesEvery: 30}, 2 * pieces},
+		"many pieces share a command": {&reorderingSession{}, 7},
+		"commands are lost":           {&reorderingSession{losesEvery: 2}, 14},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newRealPair(t, volumeSize)

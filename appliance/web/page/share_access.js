@@ -60,9 +60,6 @@ const revoke = (s, r) => asks({ text: 'Remove', key: `rule-end-${s.id}-${r.clien
  */
 const isForPeople = s => !!s.owner && (s.owner !== '0:0' || s.mode === everybody)
 
-/** nobody is the user and the group that root becomes. They are sent because a leader of 0.6.0 would take 0. */
-const nobody = 65534
-
 /** @type {(s: Share) => any} */
 const allow = s => form({
   key: `rules-${s.id}`, button: 'Allow',
@@ -70,7 +67,7 @@ const allow = s => form({
     { name: 'squash', label: 'Root user of the client', type: 'select', value: isForPeople(s) ? 'root' : 'none', options: [['none', 'Stays root (hypervisors need that)'], ['root', 'Becomes nobody (root squash)']] },
     { name: 'read_only', label: 'Read-only', type: 'check' },
     { name: 'insecure', label: 'Allow ports of 1024 and above', type: 'check', hint: "macOS' Finder needs that. Any user of a client can then claim to be another." }],
-  send: (/** @type {Values} */ { insecure, ...f }) => ({ path: path('shares', s.name, 'rules'), body: { ...f, secure: !insecure, anon_uid: nobody, anon_gid: nobody } }),
+  send: (/** @type {Values} */ { insecure, ...f }) => ({ path: path('shares', s.name, 'rules'), body: { ...f, secure: !insecure } }),
   cli: (/** @type {Values} */ f) => `pmsapp share export ${shell(s.name)}${f.clients.map((/** @type {string} */ c) => ` --client ${shell(c)}`).join('')} --squash ${f.squash}${f.read_only ? ' --read-only' : ''}${f.insecure ? ' --insecure' : ''}`,
 })
 

@@ -26,14 +26,12 @@ func (addressGroupListCmd) examples() []example {
 	return []example{{"List the address groups:", "pmsapp address-group list"}}
 }
 
-func (addressGroupListCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		all, err := c.AddressGroups(e.ctx)
-		if err != nil {
-			return err
-		}
-		return e.show(all, func(w io.Writer) { groupTable(w, all...) })
-	})
+func (addressGroupListCmd) Run(e *env, c *api.Client) error {
+	all, err := c.AddressGroups(e.ctx)
+	if err != nil {
+		return err
+	}
+	return e.show(all, func(w io.Writer) { groupTable(w, all...) })
 }
 
 func groupTable(w io.Writer, all ...api.AddressGroup) {
@@ -58,14 +56,12 @@ func (addressGroupSetCmd) examples() []example {
 	}
 }
 
-func (cmd addressGroupSetCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		g, err := c.SetGroupMember(e.ctx, cmd.Group, cmd.Member, api.NewGroupMember{Addresses: cmd.Address})
-		if err != nil {
-			return err
-		}
-		return e.show(g, func(w io.Writer) { groupTable(w, g) })
-	})
+func (cmd addressGroupSetCmd) Run(e *env, c *api.Client) error {
+	g, err := c.SetGroupMember(e.ctx, cmd.Group, cmd.Member, api.NewGroupMember{Addresses: cmd.Address})
+	if err != nil {
+		return err
+	}
+	return e.show(g, func(w io.Writer) { groupTable(w, g) })
 }
 
 type addressGroupRemoveCmd struct {
@@ -77,14 +73,12 @@ func (addressGroupRemoveCmd) examples() []example {
 	return []example{{"Take a machine out of an address group:", "pmsapp address-group remove esx esx1"}}
 }
 
-func (cmd addressGroupRemoveCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		g, err := c.RemoveGroupMember(e.ctx, cmd.Group, cmd.Member)
-		if err != nil {
-			return err
-		}
-		return e.show(g, func(w io.Writer) { fmt.Fprintf(w, "%s is not in %s any more.\n", cmd.Member, cmd.Group) })
-	})
+func (cmd addressGroupRemoveCmd) Run(e *env, c *api.Client) error {
+	g, err := c.RemoveGroupMember(e.ctx, cmd.Group, cmd.Member)
+	if err != nil {
+		return err
+	}
+	return e.show(g, func(w io.Writer) { fmt.Fprintf(w, "%s is not in %s any more.\n", cmd.Member, cmd.Group) })
 }
 
 // fromText formats the allowed source addresses of an export or a host, to be appended to a sentence. It returns "" if

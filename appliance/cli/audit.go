@@ -50,31 +50,29 @@ func (auditListCmd) Help() string {
 		"minutes."
 }
 
-func (cmd auditListCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		log, err := c.AuditLog(e.ctx, api.AuditQuery{AuditFilter: api.AuditFilter(cmd.auditFilterFlags),
-			Before: cmd.Before, Limit: cmd.Limit})
-		if err != nil {
-			return err
-		}
-		err = e.show(log, func(w io.Writer) {
-			row(w, "NUMBER", "TIME", "WHO", "FROM", "RESULT", "WHAT")
-			for i := range log.Entries {
-				r := log.Entries[len(log.Entries)-1-i]
-				what := r.Action
-				if r.Count > 1 {
-					what += fmt.Sprintf(" (%d times since %s)", r.Count, r.First.Local().Format(time.DateTime))
-				}
-				row(w, fmt.Sprint(r.Number), r.Time.Local().Format(time.DateTime), cmp.Or(r.Who, "somebody"), r.From,
-					auditResult(r, widthOf(e.Out) > 0), what)
-			}
-		})
-		if log.More && !e.JSON {
-			fmt.Fprintf(e.Err, "There are older entries: add --before %d.\n", log.Entries[len(log.Entries)-1].Number)
-		}
-		noteEvictions(e, log)
+func (cmd auditListCmd) Run(e *env, c *api.Client) error {
+	log, err := c.AuditLog(e.ctx, api.AuditQuery{AuditFilter: api.AuditFilter(cmd.auditFilterFlags),
+		Before: cmd.Before, Limit: cmd.Limit})
+	if err != nil {
 		return err
+	}
+	err = e.show(log, func(w io.Writer) {
+		row(w, "NUMBER", "TIME", "WHO", "FROM", "RESULT", "WHAT")
+		for i := range log.Entries {
+			r := log.Entries[len(log.Entries)-1-i]
+			what := r.Action
+			if r.Count > 1 {
+				what += fmt.Sprintf(" (%d times since %s)", r.Count, r.First.Local().Format(time.DateTime))
+			}
+			row(w, fmt.Sprint(r.Number), r.Time.Local().Format(time.DateTime), cmp.Or(r.Who, "somebody"), r.From,
+				auditResult(r, widthOf(e.Out) > 0), what)
+		}
 	})
+	if log.More && !e.JSON {
+		fmt.Fprintf(e.Err, "There are older entries: add --before %d.\n", log.Entries[len(log.Entries)-1].Number)
+	}
+	noteEvictions(e, log)
+	return err
 }
 
 // auditResult returns the column RESULT of an entry. Scripts get the code of an error. At a terminal the code `token`
@@ -119,24 +117,22 @@ func (auditExportCmd) Help() string {
 		"spreadsheet's formula gets an apostrophe in front."
 }
 
-func (cmd auditExportCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		log, err := c.AuditLog(e.ctx, api.AuditQuery{Limit: 1})
-		if err != nil {
-			return err
-		}
-		b, err := c.AuditCSV(e.ctx, api.AuditFilter(cmd.auditFilterFlags))
-		if err != nil {
-			return err
-		}
-		noteEvictions(e, log)
-		if cmd.File == "-" {
-			_, err := e.Out.Write(b)
-			return err
-		}
-		if err := ownfile.Replace(cmd.File, b); err != nil {
-			return fmt.Errorf("writing %s: %w", cmd.File, err)
-		}
-		return e.done("%s has the audit log.", cmd.File)
-	})
+func (cmd auditExportCmd) Run(e *env, c *api.Client) error {
+	log, err := c.AuditLog(e.ctx, api.AuditQuery{Limit: 1})
+	if err != nil {
+		return err
+	}
+	b, err := c.AuditCSV(e.ctx, api.AuditFilter(cmd.auditFilterFlags))
+	if err != nil {
+		return err
+	}
+	noteEvictions(e, log)
+	if cmd.File == "-" {
+		_, err := e.Out.Write(b)
+		return err
+	}
+	if err := ownfile.Replace(cmd.File, b); err != nil {
+		return fmt.Errorf("writing %s: %w", cmd.File, err)
+	}
+	return e.done("%s has the audit log.", cmd.File)
 }

@@ -107,10 +107,8 @@ func (catalogCopiesDisableCmd) examples() []example {
 	return []example{{"Keep them only on the nodes:", "pmsapp catalog copies disable"}}
 }
 
-func (catalogCopiesDisableCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		return e.showCatalogCopies(c.RemoveCatalogCopies(e.ctx, api.RemoveCatalogCopiesQuery{}))
-	})
+func (catalogCopiesDisableCmd) Run(e *env, c *api.Client) error {
+	return e.showCatalogCopies(c.RemoveCatalogCopies(e.ctx, api.RemoveCatalogCopiesQuery{}))
 }
 
 type catalogCopiesResetCmd struct{}
@@ -119,10 +117,8 @@ func (catalogCopiesResetCmd) examples() []example {
 	return []example{{"Follow [backup] in pmsapp.toml again:", "pmsapp catalog copies reset"}}
 }
 
-func (catalogCopiesResetCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		return e.showCatalogCopies(c.RemoveCatalogCopies(e.ctx, api.RemoveCatalogCopiesQuery{Reset: true}))
-	})
+func (catalogCopiesResetCmd) Run(e *env, c *api.Client) error {
+	return e.showCatalogCopies(c.RemoveCatalogCopies(e.ctx, api.RemoveCatalogCopiesQuery{Reset: true}))
 }
 
 // showCatalogCopies prints where the backups are copied to. If err is not nil, it only returns err.

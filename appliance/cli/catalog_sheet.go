@@ -10,13 +10,11 @@ func (catalogSheetCmd) examples() []example {
 	return []example{{"Print the recovery sheet for the catalog:", "pmsapp catalog sheet"}}
 }
 
-func (cmd catalogSheetCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		sheet, err := c.CatalogSheet(e.ctx, api.AskCatalogSheet{NewKey: cmd.New})
-		if err != nil {
-			return err
-		}
+func (cmd catalogSheetCmd) Run(e *env, c *api.Client) error {
+	sheet, err := c.CatalogSheet(e.ctx, api.AskCatalogSheet{NewKey: cmd.New})
+	if err != nil {
+		return err
+	}
 
-		return e.showClusterSheet(sheet)
-	})
+	return e.showClusterSheet(sheet)
 }

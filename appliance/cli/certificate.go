@@ -23,14 +23,12 @@ func (webCertificateShowCmd) examples() []example {
 	return []example{{"See when the uploaded certificate expires:", "pmsapp certificate show"}}
 }
 
-func (webCertificateShowCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		shown, err := c.WebCertificate(e.ctx)
-		if err != nil {
-			return err
-		}
-		return e.show(shown, func(w io.Writer) { showWebCertificate(w, shown) })
-	})
+func (webCertificateShowCmd) Run(e *env, c *api.Client) error {
+	shown, err := c.WebCertificate(e.ctx)
+	if err != nil {
+		return err
+	}
+	return e.show(shown, func(w io.Writer) { showWebCertificate(w, shown) })
 }
 
 func showWebCertificate(w io.Writer, c api.WebCertificate) {
@@ -102,11 +100,9 @@ func (webCertificateRemoveCmd) examples() []example {
 	return []example{{"Go back to the cluster's own certificate:", "pmsapp certificate remove"}}
 }
 
-func (webCertificateRemoveCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		if err := c.RemoveWebCertificate(e.ctx); err != nil {
-			return err
-		}
-		return e.done("No certificate is uploaded any more.")
-	})
+func (webCertificateRemoveCmd) Run(e *env, c *api.Client) error {
+	if err := c.RemoveWebCertificate(e.ctx); err != nil {
+		return err
+	}
+	return e.done("No certificate is uploaded any more.")
 }

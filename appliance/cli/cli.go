@@ -194,5 +194,17 @@ func run(ctx context.Context, args []string, s Streams) (err error) {
 	if err != nil {
 		return err
 	}
-	return k.Run(&env{globals: &g.globals, Streams: s, ctx: ctx})
+
+	e := &env{globals: &g.globals, Streams: s, ctx: ctx}
+	if command, ok := k.Selected().Target.Addr().Interface().(clientCommand); ok {
+		return e.call(func(c *api.Client) error { return command.Run(e, c) })
+	}
+
+	return k.Run(e)
+}
+
+// clientCommand is a command that has nothing to check or to ask before it calls the cluster, and so gets the client at
+// once. The method Run of any other command takes only the env.
+type clientCommand interface {
+	Run(e *env, c *api.Client) error
 }

@@ -138,26 +138,24 @@ func (cloneListCmd) examples() []example {
 	return []example{{"List all clones, and the snapshots that they share:", "pmsapp clone list"}}
 }
 
-func (cloneListCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		s, err := e.lastKnownStatus(c)
-		if err != nil {
-			return err
+func (cloneListCmd) Run(e *env, c *api.Client) error {
+	s, err := e.lastKnownStatus(c)
+	if err != nil {
+		return err
+	}
+	clones := []api.Volume{}
+	for _, v := range s.Volumes {
+		if v.Source != nil {
+			clones = append(clones, v)
 		}
-		clones := []api.Volume{}
-		for _, v := range s.Volumes {
-			if v.Source != nil {
-				clones = append(clones, v)
-			}
+	}
+	return e.show(clones, func(w io.Writer) {
+		row(w, "CLONE", "SOURCE VOLUME", "SOURCE SNAPSHOT", "SIZE", "USED", "STATE", "FLATTEN")
+		for _, v := range clones {
+			row(w, v.Name, v.Source.Volume, sourceSnapshot(v.Source), humanize.Size(v.Size), usedBytes(v.Used),
+				v.State,
+				flattenProgress(v.Flatten))
 		}
-		return e.show(clones, func(w io.Writer) {
-			row(w, "CLONE", "SOURCE VOLUME", "SOURCE SNAPSHOT", "SIZE", "USED", "STATE", "FLATTEN")
-			for _, v := range clones {
-				row(w, v.Name, v.Source.Volume, sourceSnapshot(v.Source), humanize.Size(v.Size), usedBytes(v.Used),
-					v.State,
-					flattenProgress(v.Flatten))
-			}
-		})
 	})
 }
 
@@ -215,24 +213,22 @@ func (cloneFlattenCmd) Help() string {
 		"these disks twice."
 }
 
-func (cmd cloneFlattenCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		v, err := c.FlattenVolume(e.ctx, cmd.Name, api.Flatten{Stop: cmd.Stop})
-		if err != nil {
-			return err
+func (cmd cloneFlattenCmd) Run(e *env, c *api.Client) error {
+	v, err := c.FlattenVolume(e.ctx, cmd.Name, api.Flatten{Stop: cmd.Stop})
+	if err != nil {
+		return err
+	}
+	return e.show(v, func(w io.Writer) {
+		switch {
+		case v.Source == nil:
+			fmt.Fprintf(w, "%s has all of its data itself: there is nothing to copy.\n", v.Name)
+		case cmd.Stop:
+			fmt.Fprintf(w, "%s goes on sharing data with snapshot %s of %s.\n", v.Name, sourceSnapshot(v.Source),
+				v.Source.Volume)
+		default:
+			fmt.Fprintf(w, "%s copies what it shares with snapshot %s of %s, while hosts use it. pmsapp clone "+
+				"list shows how far it is.\n", v.Name, sourceSnapshot(v.Source), v.Source.Volume)
 		}
-		return e.show(v, func(w io.Writer) {
-			switch {
-			case v.Source == nil:
-				fmt.Fprintf(w, "%s has all of its data itself: there is nothing to copy.\n", v.Name)
-			case cmd.Stop:
-				fmt.Fprintf(w, "%s goes on sharing data with snapshot %s of %s.\n", v.Name, sourceSnapshot(v.Source),
-					v.Source.Volume)
-			default:
-				fmt.Fprintf(w, "%s copies what it shares with snapshot %s of %s, while hosts use it. pmsapp clone "+
-					"list shows how far it is.\n", v.Name, sourceSnapshot(v.Source), v.Source.Volume)
-			}
-		})
 	})
 }
 

@@ -18,14 +18,12 @@ func (certificateCmd) Help() string {
 	return "A node's certificate changes only when the node's names or addresses change."
 }
 
-func (certificateCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		shown, err := c.Certificate(e.ctx)
-		if err != nil {
-			return err
-		}
-		return e.show(shown, func(w io.Writer) { printCertificate(w, shown) })
-	})
+func (certificateCmd) Run(e *env, c *api.Client) error {
+	shown, err := c.Certificate(e.ctx)
+	if err != nil {
+		return err
+	}
+	return e.show(shown, func(w io.Writer) { printCertificate(w, shown) })
 }
 
 // printCertificate prints the fingerprint of a node's certificate. Users compare it with the one that their browser

@@ -28,36 +28,34 @@ func (protectionCmd) Help() string {
 		"message was delivered."
 }
 
-func (cmd protectionCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		if item := cmp.Or(cmd.Decline, cmd.Want); item != nil {
-			if err := c.DeclineProtection(e.ctx, *item, cmd.Decline != nil); err != nil {
-				return err
-			}
-		}
-		s, err := c.Status(e.ctx, false)
-		if err != nil {
+func (cmd protectionCmd) Run(e *env, c *api.Client) error {
+	if item := cmp.Or(cmd.Decline, cmd.Want); item != nil {
+		if err := c.DeclineProtection(e.ctx, *item, cmd.Decline != nil); err != nil {
 			return err
 		}
-		p := s.Protection
-		if p == nil {
-			return errors.New("the checklist is not known, because there is no leader")
+	}
+	s, err := c.Status(e.ctx, false)
+	if err != nil {
+		return err
+	}
+	p := s.Protection
+	if p == nil {
+		return errors.New("the checklist is not known, because there is no leader")
+	}
+	return e.show(p, func(w io.Writer) {
+		fmt.Fprintf(w, "Protection: %d of %d.\n\n", p.Done, p.Of)
+		for _, x := range p.Items {
+			fmt.Fprintf(w, "%-8s  %-13s  %s\n", x.State, x.Name, x.Text)
+			if x.State == api.ItemOpen {
+				fmt.Fprintf(w, "%25s%s\n", "", x.Command)
+			}
 		}
-		return e.show(p, func(w io.Writer) {
-			fmt.Fprintf(w, "Protection: %d of %d.\n\n", p.Done, p.Of)
-			for _, x := range p.Items {
-				fmt.Fprintf(w, "%-8s  %-13s  %s\n", x.State, x.Name, x.Text)
-				if x.State == api.ItemOpen {
-					fmt.Fprintf(w, "%25s%s\n", "", x.Command)
-				}
+		for _, x := range p.Recommended { // print the state later, because scripts grep for it at line start
+			fmt.Fprintf(w, "\nRecommended: %s (%s). %s\n", x.Name, x.State, x.Text)
+			if x.State == api.ItemOpen {
+				fmt.Fprintf(w, "    %s\n", x.Command)
 			}
-			for _, x := range p.Recommended { // print the state later, because scripts grep for it at line start
-				fmt.Fprintf(w, "\nRecommended: %s (%s). %s\n", x.Name, x.State, x.Text)
-				if x.State == api.ItemOpen {
-					fmt.Fprintf(w, "    %s\n", x.Command)
-				}
-			}
-		})
+		}
 	})
 }
 

@@ -22,17 +22,15 @@ func (clusterMeetCmd) Help() string {
 		"machine."
 }
 
-func (cmd clusterMeetCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		if err := c.Meet(e.ctx, cmd.Addresses); err != nil {
-			return err
-		}
-		text := "pmsapp status shows the leader within a few seconds."
-		if lack := e.awaitQuorum(c); lack != "" {
-			text = lack
-		}
-		return e.done("The nodes have found each other. %s", text)
-	})
+func (cmd clusterMeetCmd) Run(e *env, c *api.Client) error {
+	if err := c.Meet(e.ctx, cmd.Addresses); err != nil {
+		return err
+	}
+	text := "pmsapp status shows the leader within a few seconds."
+	if lack := e.awaitQuorum(c); lack != "" {
+		text = lack
+	}
+	return e.done("The nodes have found each other. %s", text)
 }
 
 // awaitQuorum waits a few seconds for enough nodes to find each other to elect a leader. If the wait times out, it

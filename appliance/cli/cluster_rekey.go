@@ -24,38 +24,36 @@ func (rekeyCmd) Help() string {
 	return "After the change of keys, a machine that has only the former keys is refused, and has to join again."
 }
 
-func (cmd rekeyCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		k, err := c.ChangeKeys(e.ctx)
-		if err != nil {
-			return err
-		}
-		if cmd.NoWait {
-			return e.show(k, func(w io.Writer) {
-				fmt.Fprintln(w, "All nodes get new keys; pmsapp status shows for whom it waits, if it does.")
-			})
-		}
-
-		_, err = e.await(watch{look: func(c *api.Client) (_ api.Task, err error) {
-			k, err = c.Keys(e.ctx)
-			if err != nil || !k.Changing {
-				return waitingFor(""), err
-			}
-
-			s, _ := c.Status(e.ctx, false) // on an error, the text just omits which nodes are offline
-
-			return api.Task{Title: "change of keys", Why: waitsForKeys(k.Waits, s.Nodes)}, nil
-		}})
-		if err != nil {
-			return err
-		}
-
+func (cmd rekeyCmd) Run(e *env, c *api.Client) error {
+	k, err := c.ChangeKeys(e.ctx)
+	if err != nil {
+		return err
+	}
+	if cmd.NoWait {
 		return e.show(k, func(w io.Writer) {
-			fmt.Fprintln(w, "All nodes have new keys. The former ones, on disks that have left your control, open "+
-				"nothing any more.")
-			fmt.Fprintln(w, "The catalog on such a disk has other secrets, too: make new ones for CHAP, tokens, and "+
-				"receivers.")
+			fmt.Fprintln(w, "All nodes get new keys; pmsapp status shows for whom it waits, if it does.")
 		})
+	}
+
+	_, err = e.await(watch{look: func(c *api.Client) (_ api.Task, err error) {
+		k, err = c.Keys(e.ctx)
+		if err != nil || !k.Changing {
+			return waitingFor(""), err
+		}
+
+		s, _ := c.Status(e.ctx, false) // on an error, the text just omits which nodes are offline
+
+		return api.Task{Title: "change of keys", Why: waitsForKeys(k.Waits, s.Nodes)}, nil
+	}})
+	if err != nil {
+		return err
+	}
+
+	return e.show(k, func(w io.Writer) {
+		fmt.Fprintln(w, "All nodes have new keys. The former ones, on disks that have left your control, open "+
+			"nothing any more.")
+		fmt.Fprintln(w, "The catalog on such a disk has other secrets, too: make new ones for CHAP, tokens, and "+
+			"receivers.")
 	})
 }
 

@@ -29,22 +29,20 @@ func (connectorListCmd) Help() string {
 		"to start it."
 }
 
-func (connectorListCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		all, err := c.Connectors(e.ctx)
-		if err != nil {
-			return err
+func (connectorListCmd) Run(e *env, c *api.Client) error {
+	all, err := c.Connectors(e.ctx)
+	if err != nil {
+		return err
+	}
+	return e.show(all, func(w io.Writer) {
+		if len(all) == 0 {
+			fmt.Fprintln(w, "There is no connector. pmsapp-vsphere setup makes one, usually on the witness.")
+			return
 		}
-		return e.show(all, func(w io.Writer) {
-			if len(all) == 0 {
-				fmt.Fprintln(w, "There is no connector. pmsapp-vsphere setup makes one, usually on the witness.")
-				return
-			}
-			row(w, "CONNECTOR", "REPORTED", "GUESTS", "STATE")
-			for _, x := range all {
-				row(w, x.Name, x.Reported.Local().Format(time.DateTime), fmt.Sprint(x.Guests), connectorState(x))
-			}
-		})
+		row(w, "CONNECTOR", "REPORTED", "GUESTS", "STATE")
+		for _, x := range all {
+			row(w, x.Name, x.Reported.Local().Format(time.DateTime), fmt.Sprint(x.Guests), connectorState(x))
+		}
 	})
 }
 
@@ -67,12 +65,10 @@ func (connectorRemoveCmd) examples() []example {
 	return []example{{"Retire a connector whose machine is gone:", "pmsapp connector remove witness"}}
 }
 
-func (cmd connectorRemoveCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		if err := c.RemoveConnector(e.ctx, cmd.Name); err != nil {
-			return err
-		}
-		return e.done("The connector %s is retired. If its machine still runs, type there: pmsapp-vsphere remove",
-			cmd.Name)
-	})
+func (cmd connectorRemoveCmd) Run(e *env, c *api.Client) error {
+	if err := c.RemoveConnector(e.ctx, cmd.Name); err != nil {
+		return err
+	}
+	return e.done("The connector %s is retired. If its machine still runs, type there: pmsapp-vsphere remove",
+		cmd.Name)
 }

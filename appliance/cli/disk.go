@@ -40,14 +40,12 @@ func (diskListCmd) Help() string {
 		"count as one occasion."
 }
 
-func (diskListCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		all, err := c.Disks(e.ctx)
-		if err != nil {
-			return err
-		}
-		return e.show(all, func(w io.Writer) { listDisks(w, all) })
-	})
+func (diskListCmd) Run(e *env, c *api.Client) error {
+	all, err := c.Disks(e.ctx)
+	if err != nil {
+		return err
+	}
+	return e.show(all, func(w io.Writer) { listDisks(w, all) })
 }
 
 // listDisks writes a table of disks, and below it what does not fit into a cell.

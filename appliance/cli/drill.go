@@ -29,35 +29,33 @@ func (drillCmd) examples() []example {
 // errDrill is returned after a drill that was not passed. The result, with the reason, has been printed by then.
 var errDrill = errors.New("the drill has failed")
 
-func (cmd drillCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		c.Retry = time.Minute // long enough to outlast the failover
-		// The leader that the drill makes fail may be this machine's node. A node creates a new API token when it
-		// restarts, so the client must be able to reread the token.
-		c.RenewBy(e.client)
-		if cmd.History {
-			return e.listDrills(c)
-		}
-		if cmd.Plan {
-			p, err := c.PlanDrill(e.ctx, cmd.Kind)
-			if err != nil {
-				return err
-			}
-			return e.show(p, func(w io.Writer) {
-				printDrillPlan(w, p)
-				e.printLostPaths(w, c)
-			})
-		}
-		r, err := drill.Run(e.ctx, drill.Config{Client: c, Kind: cmd.Kind, ByHand: cmd.ByHand,
-			Progress: func(format string, a ...any) { fmt.Fprintf(e.Err, format+"\n", a...) }})
-		if r.Writes == 0 { // the drill ended before its first write, so there is no result to print
+func (cmd drillCmd) Run(e *env, c *api.Client) error {
+	c.Retry = time.Minute // long enough to outlast the failover
+	// The leader that the drill makes fail may be this machine's node. A node creates a new API token when it
+	// restarts, so the client must be able to reread the token.
+	c.RenewBy(e.client)
+	if cmd.History {
+		return e.listDrills(c)
+	}
+	if cmd.Plan {
+		p, err := c.PlanDrill(e.ctx, cmd.Kind)
+		if err != nil {
 			return err
 		}
-		if !r.Passed {
-			err = errors.Join(err, errDrill)
-		}
-		return errors.Join(e.show(r, func(w io.Writer) { printDrill(w, r) }), err)
-	})
+		return e.show(p, func(w io.Writer) {
+			printDrillPlan(w, p)
+			e.printLostPaths(w, c)
+		})
+	}
+	r, err := drill.Run(e.ctx, drill.Config{Client: c, Kind: cmd.Kind, ByHand: cmd.ByHand,
+		Progress: func(format string, a ...any) { fmt.Fprintf(e.Err, format+"\n", a...) }})
+	if r.Writes == 0 { // the drill ended before its first write, so there is no result to print
+		return err
+	}
+	if !r.Passed {
+		err = errors.Join(err, errDrill)
+	}
+	return errors.Join(e.show(r, func(w io.Writer) { printDrill(w, r) }), err)
 }
 
 func printDrillPlan(w io.Writer, p api.DrillPlan) {

@@ -39,19 +39,17 @@ func (encryptionStatusCmd) Help() string {
 		"maintenance."
 }
 
-func (cmd encryptionStatusCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		x, err := c.Encryption(e.ctx)
-		if err != nil || !cmd.Check {
-			return e.showEncryption(x, err)
-		}
-		checked, err := c.CheckLocks(e.ctx)
-		x.Disks = &checked
-		if err = e.showEncryption(x, err); err == nil && len(lockProblems(x.Disks)) > 0 {
-			err = errors.New("a node or a pool may stay locked when its machine starts, or is not protected")
-		}
-		return err
-	})
+func (cmd encryptionStatusCmd) Run(e *env, c *api.Client) error {
+	x, err := c.Encryption(e.ctx)
+	if err != nil || !cmd.Check {
+		return e.showEncryption(x, err)
+	}
+	checked, err := c.CheckLocks(e.ctx)
+	x.Disks = &checked
+	if err = e.showEncryption(x, err); err == nil && len(lockProblems(x.Disks)) > 0 {
+		err = errors.New("a node or a pool may stay locked when its machine starts, or is not protected")
+	}
+	return err
 }
 
 type encryptionTrafficCmd struct {

@@ -26,18 +26,16 @@ func (eventListCmd) examples() []example {
 	return []example{{"See what happened:", "pmsapp event list"}}
 }
 
-func (cmd eventListCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		events, err := cmd.list(e, c)
-		if err != nil {
-			return err
+func (cmd eventListCmd) Run(e *env, c *api.Client) error {
+	events, err := cmd.list(e, c)
+	if err != nil {
+		return err
+	}
+	return e.show(events, func(w io.Writer) {
+		row(w, "INDEX", "TIME", "KIND", "NODE", "VOLUME", "WHAT")
+		for _, v := range events {
+			row(w, fmt.Sprint(v.Index), v.Time.Local().Format(time.DateTime), v.Kind, v.Node, v.Volume, v.Text)
 		}
-		return e.show(events, func(w io.Writer) {
-			row(w, "INDEX", "TIME", "KIND", "NODE", "VOLUME", "WHAT")
-			for _, v := range events {
-				row(w, fmt.Sprint(v.Index), v.Time.Local().Format(time.DateTime), v.Kind, v.Node, v.Volume, v.Text)
-			}
-		})
 	})
 }
 

@@ -21,14 +21,12 @@ func (heartbeatShowCmd) examples() []example {
 	return []example{{"See whether the calls arrive:", "pmsapp heartbeat show"}}
 }
 
-func (heartbeatShowCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		h, err := c.Heartbeat(e.ctx)
-		if err != nil {
-			return err
-		}
-		return e.show(h, func(w io.Writer) { showHeartbeat(w, h) })
-	})
+func (heartbeatShowCmd) Run(e *env, c *api.Client) error {
+	h, err := c.Heartbeat(e.ctx)
+	if err != nil {
+		return err
+	}
+	return e.show(h, func(w io.Writer) { showHeartbeat(w, h) })
 }
 
 func showHeartbeat(w io.Writer, h api.Heartbeat) {
@@ -101,12 +99,10 @@ func (heartbeatRemoveCmd) examples() []example {
 	return []example{{"End the calls:", "pmsapp heartbeat remove"}}
 }
 
-func (heartbeatRemoveCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		if err := c.RemoveHeartbeat(e.ctx); err != nil {
-			return err
-		}
-		return e.done(
-			"The leader makes no more calls. Pause the check at the monitoring service, or it raises an alarm.")
-	})
+func (heartbeatRemoveCmd) Run(e *env, c *api.Client) error {
+	if err := c.RemoveHeartbeat(e.ctx); err != nil {
+		return err
+	}
+	return e.done(
+		"The leader makes no more calls. Pause the check at the monitoring service, or it raises an alarm.")
 }

@@ -89,13 +89,11 @@ func (homeAddressRemoveCmd) examples() []example {
 	return []example{{"Remove a home address that no host uses:", "pmsapp home-address remove 192.168.1.22"}}
 }
 
-func (cmd homeAddressRemoveCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		if err := c.RemoveHomeAddress(e.ctx, cmd.Address); err != nil {
-			return err
-		}
-		return e.showHomes(c.HomeAddresses(e.ctx))
-	})
+func (cmd homeAddressRemoveCmd) Run(e *env, c *api.Client) error {
+	if err := c.RemoveHomeAddress(e.ctx, cmd.Address); err != nil {
+		return err
+	}
+	return e.showHomes(c.HomeAddresses(e.ctx))
 }
 
 // showHomes prints the home addresses. If err is not nil, it only returns err.

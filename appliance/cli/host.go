@@ -32,33 +32,31 @@ func (hostListCmd) Help() string {
 	return "The column WAIT FOR shows what each iSCSI session's commands are waiting for."
 }
 
-func (hostListCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		hosts, err := c.Hosts(e.ctx)
+func (hostListCmd) Run(e *env, c *api.Client) error {
+	hosts, err := c.Hosts(e.ctx)
+	if err != nil {
+		return err
+	}
+	// The JSON output lists only hosts that were added by name, because programs pass these names to other
+	// commands.
+	var others []api.Host
+	if !e.JSON {
+		s, err := c.Status(e.ctx, false)
 		if err != nil {
 			return err
 		}
-		// The JSON output lists only hosts that were added by name, because programs pass these names to other
-		// commands.
-		var others []api.Host
-		if !e.JSON {
-			s, err := c.Status(e.ctx, false)
-			if err != nil {
-				return err
-			}
-			now, err := c.Sessions(e.ctx)
-			if err != nil {
-				return err
-			}
-			others = otherHosts(hosts, s.Volumes, now.Sessions)
+		now, err := c.Sessions(e.ctx)
+		if err != nil {
+			return err
 		}
-		return e.show(hosts, func(w io.Writer) {
-			row(w, "HOST", "IQN", "CHAP", "PATHS", "LUNS", "SESSION", "SINCE", "DIGESTS", "BURSTS", "COMMANDS",
-				"WAIT FOR")
-			for _, h := range slices.Concat(hosts, others) {
-				hostRows(w, h)
-			}
-		})
+		others = otherHosts(hosts, s.Volumes, now.Sessions)
+	}
+	return e.show(hosts, func(w io.Writer) {
+		row(w, "HOST", "IQN", "CHAP", "PATHS", "LUNS", "SESSION", "SINCE", "DIGESTS", "BURSTS", "COMMANDS",
+			"WAIT FOR")
+		for _, h := range slices.Concat(hosts, others) {
+			hostRows(w, h)
+		}
 	})
 }
 
@@ -241,12 +239,10 @@ func (hostRemoveCmd) examples() []example {
 	return []example{{"Remove a host that has no LUN:", "pmsapp host remove pve1"}}
 }
 
-func (cmd hostRemoveCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		out, err := c.EndHost(e.ctx, cmd.Name)
-		if err != nil {
-			return err
-		}
-		return e.reportDisconnected(out, "%s is no host any more.", cmd.Name)
-	})
+func (cmd hostRemoveCmd) Run(e *env, c *api.Client) error {
+	out, err := c.EndHost(e.ctx, cmd.Name)
+	if err != nil {
+		return err
+	}
+	return e.reportDisconnected(out, "%s is no host any more.", cmd.Name)
 }

@@ -19,27 +19,25 @@ func (transferCmd) examples() []example {
 	}
 }
 
-func (cmd transferCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		before, err := c.Status(e.ctx, false)
-		if err != nil {
-			return err
-		}
-		unsure := c.Transfer(e.ctx, cmd.To)
-		if unsure != nil && (cmd.To != "" || !errors.Is(unsure, api.ErrNoLeader)) {
-			return unsure
-		}
-		s, err := nextLeader(e.ctx, c, before, cmd.To)
-		switch {
-		case err != nil:
-			return err
-		case s.Leader != "":
-			return e.done("%s.", describeLeader(s, widthOf(e.Out) == 0))
-		case unsure != nil:
-			return unsure
-		}
-		return e.done("The leadership was handed over; pmsapp status shows how it goes on.")
-	})
+func (cmd transferCmd) Run(e *env, c *api.Client) error {
+	before, err := c.Status(e.ctx, false)
+	if err != nil {
+		return err
+	}
+	unsure := c.Transfer(e.ctx, cmd.To)
+	if unsure != nil && (cmd.To != "" || !errors.Is(unsure, api.ErrNoLeader)) {
+		return unsure
+	}
+	s, err := nextLeader(e.ctx, c, before, cmd.To)
+	switch {
+	case err != nil:
+		return err
+	case s.Leader != "":
+		return e.done("%s.", describeLeader(s, widthOf(e.Out) == 0))
+	case unsure != nil:
+		return unsure
+	}
+	return e.done("The leadership was handed over; pmsapp status shows how it goes on.")
 }
 
 // nextLeader waits until the node named in the argument `to` is the leader. If that argument is empty, it waits for any

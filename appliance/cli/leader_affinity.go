@@ -19,13 +19,11 @@ func (leaderBesideCmd) examples() []example {
 	}
 }
 
-func (cmd leaderBesideCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		if cmd.Set == "" {
-			return e.printLeaderAffinity(c.Beside(e.ctx))
-		}
-		return e.printLeaderAffinity(c.SetBeside(e.ctx, cmd.Set == "on"))
-	})
+func (cmd leaderBesideCmd) Run(e *env, c *api.Client) error {
+	if cmd.Set == "" {
+		return e.printLeaderAffinity(c.Beside(e.ctx))
+	}
+	return e.printLeaderAffinity(c.SetBeside(e.ctx, cmd.Set == "on"))
 }
 
 // printLeaderAffinity prints which node runs on each host's machine, and whether the leadership may move automatically

@@ -72,14 +72,12 @@ func (lunUnexportCmd) examples() []example {
 	return []example{{"Take a volume away from all hosts:", "pmsapp lun unexport vm1"}}
 }
 
-func (cmd lunUnexportCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		out, err := c.EndExport(e.ctx, cmd.Volume)
-		if err != nil {
-			return err
-		}
-		return e.reportDisconnected(out, "%s is no longer exported; its data is kept.", cmd.Volume)
-	})
+func (cmd lunUnexportCmd) Run(e *env, c *api.Client) error {
+	out, err := c.EndExport(e.ctx, cmd.Volume)
+	if err != nil {
+		return err
+	}
+	return e.reportDisconnected(out, "%s is no longer exported; its data is kept.", cmd.Volume)
 }
 
 type lunMapCmd struct {
@@ -145,12 +143,10 @@ func (lunUnmapCmd) examples() []example {
 	return []example{{"Take a volume away from a host to which it is mapped:", "pmsapp lun unmap vm1 pve1"}}
 }
 
-func (cmd lunUnmapCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		out, err := c.EndMap(e.ctx, cmd.Volume, cmd.Host)
-		if err != nil {
-			return err
-		}
-		return e.reportDisconnected(out, "%s is no LUN of %s any more; its data is kept.", cmd.Volume, cmd.Host)
-	})
+func (cmd lunUnmapCmd) Run(e *env, c *api.Client) error {
+	out, err := c.EndMap(e.ctx, cmd.Volume, cmd.Host)
+	if err != nil {
+		return err
+	}
+	return e.reportDisconnected(out, "%s is no LUN of %s any more; its data is kept.", cmd.Volume, cmd.Host)
 }

@@ -30,15 +30,13 @@ func (nodeListCmd) examples() []example {
 	return []example{{"List the nodes:", "pmsapp node list"}}
 }
 
-func (nodeListCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		s, err := c.Status(e.ctx, false)
-		if err != nil {
-			return err
-		}
-		defer noteAlerts(e, s.Nodes, alertsOfNode)
-		return e.show(s.Nodes, func(w io.Writer) { nodeTable(w, s.Nodes) })
-	})
+func (nodeListCmd) Run(e *env, c *api.Client) error {
+	s, err := c.Status(e.ctx, false)
+	if err != nil {
+		return err
+	}
+	defer noteAlerts(e, s.Nodes, alertsOfNode)
+	return e.show(s.Nodes, func(w io.Writer) { nodeTable(w, s.Nodes) })
 }
 
 func nodeTable(w io.Writer, nodes []api.Node) {
@@ -119,18 +117,16 @@ func (nodeDrainCmd) examples() []example {
 	return []example{{"Empty a node before you remove it:", "pmsapp node drain node2"}}
 }
 
-func (cmd nodeDrainCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		out, err := c.BeginDrain(e.ctx, cmd.Node, api.Drain{Cancel: cmd.Cancel})
-		if err != nil {
-			return err
-		}
-		if cmd.Cancel {
-			return e.done("%s is not drained any more.", cmd.Node)
-		}
-		e.printLastCopies(out)
-		return e.done("%s is being drained%s; pmsapp status shows how many replicas are left.", cmd.Node, waitsFor(out))
-	})
+func (cmd nodeDrainCmd) Run(e *env, c *api.Client) error {
+	out, err := c.BeginDrain(e.ctx, cmd.Node, api.Drain{Cancel: cmd.Cancel})
+	if err != nil {
+		return err
+	}
+	if cmd.Cancel {
+		return e.done("%s is not drained any more.", cmd.Node)
+	}
+	e.printLastCopies(out)
+	return e.done("%s is being drained%s; pmsapp status shows how many replicas are left.", cmd.Node, waitsFor(out))
 }
 
 // waitsFor says which nodes must come back before a node or a pool can be emptied. It returns "" if none must.

@@ -24,28 +24,26 @@ func (nodeRejoinCmd) Help() string {
 		"dies before the resync ends, force the rejoined node's replicas with pmsapp volume force --incomplete."
 }
 
-func (cmd nodeRejoinCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		plan, err := c.RejoinNode(e.ctx, cmd.Node, api.Rejoin{DryRun: true})
-		if err != nil {
+func (cmd nodeRejoinCmd) Run(e *env, c *api.Client) error {
+	plan, err := c.RejoinNode(e.ctx, cmd.Node, api.Rejoin{DryRun: true})
+	if err != nil {
+		return err
+	}
+	isSplit := len(plan.Kept)+len(plan.Lost)+len(plan.Unknown) > 0
+	if isSplit {
+		effect := fmt.Sprintf("the rejoin overwrites writes on %s that this cluster lacks (split brain).%s Only "+
+			"this cluster's data stays in use", cmd.Node, describeDivergedWrites(plan))
+		if err := e.confirmIrreversible(effect, "Let "+cmd.Node+" rejoin?", nil); err != nil {
 			return err
 		}
-		isSplit := len(plan.Kept)+len(plan.Lost)+len(plan.Unknown) > 0
-		if isSplit {
-			effect := fmt.Sprintf("the rejoin overwrites writes on %s that this cluster lacks (split brain).%s Only "+
-				"this cluster's data stays in use", cmd.Node, describeDivergedWrites(plan))
-			if err := e.confirmIrreversible(effect, "Let "+cmd.Node+" rejoin?", nil); err != nil {
-				return err
-			}
-		}
-		done, err := c.RejoinNode(e.ctx, cmd.Node, api.Rejoin{Overwrite: isSplit})
-		if err != nil {
-			return err
-		}
-		return e.show(done, func(w io.Writer) {
-			fmt.Fprintf(w, "%s is a member of the cluster; pmsapp cluster wait ends when all replicas are in sync.%s\n",
-				escapeControls(done.Node), escapeControls(describeDivergedWrites(done)))
-		})
+	}
+	done, err := c.RejoinNode(e.ctx, cmd.Node, api.Rejoin{Overwrite: isSplit})
+	if err != nil {
+		return err
+	}
+	return e.show(done, func(w io.Writer) {
+		fmt.Fprintf(w, "%s is a member of the cluster; pmsapp cluster wait ends when all replicas are in sync.%s\n",
+			escapeControls(done.Node), escapeControls(describeDivergedWrites(done)))
 	})
 }
 

@@ -26,24 +26,22 @@ func (nodeSetCmd) Help() string {
 		"rejoins, is reinstalled, or forces the quorum. Rooms are not restored from a backup repository."
 }
 
-func (cmd nodeSetCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		if cmd.Clear {
-			if err := c.ClearRoom(e.ctx, cmd.Node); err != nil {
-				return err
-			}
-
-			return e.done("%s is not in a room.", cmd.Node)
-		}
-
-		set, err := c.SetRoom(e.ctx, cmd.Node, api.NodeRoom{Room: cmd.Room})
-		if err != nil {
+func (cmd nodeSetCmd) Run(e *env, c *api.Client) error {
+	if cmd.Clear {
+		if err := c.ClearRoom(e.ctx, cmd.Node); err != nil {
 			return err
 		}
 
-		return e.show(set, func(w io.Writer) {
-			fmt.Fprintf(w, "%s is in room %s. No replica moves by itself: when all nodes have their rooms, "+
-				"pmsapp pool rebalance spreads the existing volumes.\n", cmd.Node, set.Room)
-		})
+		return e.done("%s is not in a room.", cmd.Node)
+	}
+
+	set, err := c.SetRoom(e.ctx, cmd.Node, api.NodeRoom{Room: cmd.Room})
+	if err != nil {
+		return err
+	}
+
+	return e.show(set, func(w io.Writer) {
+		fmt.Fprintf(w, "%s is in room %s. No replica moves by itself: when all nodes have their rooms, "+
+			"pmsapp pool rebalance spreads the existing volumes.\n", cmd.Node, set.Room)
 	})
 }

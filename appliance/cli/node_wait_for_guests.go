@@ -31,32 +31,30 @@ func (nodeLingerCmd) Help() string {
 		"as when the witness is off. In that case the other host's guests wait until this node is back."
 }
 
-func (cmd nodeLingerCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		c.Refused = time.Millisecond // give up at once on a refused connection: the node has already stopped
-		timeout := shutdowndelay.WaitPolicy{Quiet: cmd.Quiet, Stall: cmd.Stall, Max: cmd.For}
-		request, w := api.NewRequest(), waiter{pause: time.Second, report: e.printNotice}
-		if err := w.until(e.ctx, func() (done bool, report string, err error) {
-			ctx, cancel := context.WithTimeout(e.ctx, lingerRound)
-			defer cancel()
-			l, err := c.Linger(ctx, request)
-			if err != nil {
-				return false, "", err
-			}
-			switch timeout.Next(time.Now(), l.WouldStop, l.InUse) {
-			case shutdowndelay.Stop:
-				return true, "", nil
-			case shutdowndelay.GiveUp:
-				return false, "", fmt.Errorf("guests do not shut down, and will wait for their disks when this node "+
-					"stops (disks in use: %d)", l.InUse)
-			}
-			if l.InUse > 0 {
-				report = fmt.Sprintf("Waiting for guests that need this node to shut down (disks in use: %d).", l.InUse)
-			}
-			return false, report, nil
-		}); err != nil {
-			return ifStopped(err, e.ctx.Err())
+func (cmd nodeLingerCmd) Run(e *env, c *api.Client) error {
+	c.Refused = time.Millisecond // give up at once on a refused connection: the node has already stopped
+	timeout := shutdowndelay.WaitPolicy{Quiet: cmd.Quiet, Stall: cmd.Stall, Max: cmd.For}
+	request, w := api.NewRequest(), waiter{pause: time.Second, report: e.printNotice}
+	if err := w.until(e.ctx, func() (done bool, report string, err error) {
+		ctx, cancel := context.WithTimeout(e.ctx, lingerRound)
+		defer cancel()
+		l, err := c.Linger(ctx, request)
+		if err != nil {
+			return false, "", err
 		}
-		return e.done("No guest needs this node: it may stop.")
-	})
+		switch timeout.Next(time.Now(), l.WouldStop, l.InUse) {
+		case shutdowndelay.Stop:
+			return true, "", nil
+		case shutdowndelay.GiveUp:
+			return false, "", fmt.Errorf("guests do not shut down, and will wait for their disks when this node "+
+				"stops (disks in use: %d)", l.InUse)
+		}
+		if l.InUse > 0 {
+			report = fmt.Sprintf("Waiting for guests that need this node to shut down (disks in use: %d).", l.InUse)
+		}
+		return false, report, nil
+	}); err != nil {
+		return ifStopped(err, e.ctx.Err())
+	}
+	return e.done("No guest needs this node: it may stop.")
 }

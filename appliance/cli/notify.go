@@ -32,23 +32,21 @@ func (notifyListCmd) Help() string {
 	return "The column REACHED shows when each receiver last got a message."
 }
 
-func (notifyListCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		all, err := c.Receivers(e.ctx)
-		if err != nil {
-			return err
+func (notifyListCmd) Run(e *env, c *api.Client) error {
+	all, err := c.Receivers(e.ctx)
+	if err != nil {
+		return err
+	}
+	return e.show(all, func(w io.Writer) {
+		row(w, "NAME", "FORM", "ADDRESS", "TO", "LEAST", "WAITING", "REACHED", "TROUBLE")
+		for _, r := range all {
+			row(w, r.Name, r.Form, r.URL, r.To, r.Least, fmt.Sprint(r.Waiting), describeDelivery(r), r.Error)
 		}
-		return e.show(all, func(w io.Writer) {
-			row(w, "NAME", "FORM", "ADDRESS", "TO", "LEAST", "WAITING", "REACHED", "TROUBLE")
-			for _, r := range all {
-				row(w, r.Name, r.Form, r.URL, r.To, r.Least, fmt.Sprint(r.Waiting), describeDelivery(r), r.Error)
+		for _, r := range all {
+			if r.Weekly {
+				fmt.Fprintf(w, "(%s gets a weekly report)\n", r.Name)
 			}
-			for _, r := range all {
-				if r.Weekly {
-					fmt.Fprintf(w, "(%s gets a weekly report)\n", r.Name)
-				}
-			}
-		})
+		}
 	})
 }
 
@@ -215,13 +213,11 @@ func (notifyRemoveCmd) Help() string {
 		"does not make pmsapp status --check fail."
 }
 
-func (cmd notifyRemoveCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		if err := c.RemoveReceiver(e.ctx, cmd.Name); err != nil {
-			return err
-		}
-		return e.done("%s gets no notifications any more.", cmd.Name)
-	})
+func (cmd notifyRemoveCmd) Run(e *env, c *api.Client) error {
+	if err := c.RemoveReceiver(e.ctx, cmd.Name); err != nil {
+		return err
+	}
+	return e.done("%s gets no notifications any more.", cmd.Name)
 }
 
 type notifyTestCmd struct {
@@ -232,11 +228,9 @@ func (notifyTestCmd) examples() []example {
 	return []example{{"Send a message now:", "pmsapp notify test ops"}}
 }
 
-func (cmd notifyTestCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		if err := c.TestReceiver(e.ctx, cmd.Name); err != nil {
-			return err
-		}
-		return e.done("The server of %s accepted the test message. Check that it has arrived.", cmd.Name)
-	})
+func (cmd notifyTestCmd) Run(e *env, c *api.Client) error {
+	if err := c.TestReceiver(e.ctx, cmd.Name); err != nil {
+		return err
+	}
+	return e.done("The server of %s accepted the test message. Check that it has arrived.", cmd.Name)
 }

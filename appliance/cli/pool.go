@@ -45,23 +45,21 @@ func (poolListCmd) Help() string {
 		"takes the storage's class and number of replicas into account."
 }
 
-func (poolListCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		s, err := e.lastKnownStatus(c)
-		if err != nil {
-			return err
+func (poolListCmd) Run(e *env, c *api.Client) error {
+	s, err := e.lastKnownStatus(c)
+	if err != nil {
+		return err
+	}
+	pools := []api.Pool{}
+	for _, n := range s.Nodes {
+		pools = append(pools, n.Pools...)
+	}
+	defer noteAlerts(e, pools, alertsOfPool)
+	return e.show(pools, func(w io.Writer) {
+		listPools(w, pools)
+		if widthOf(e.Out) > 0 || len(s.Classes) > 1 { // else omit it: scripts may parse each line as a pool
+			showCapacities(w, s)
 		}
-		pools := []api.Pool{}
-		for _, n := range s.Nodes {
-			pools = append(pools, n.Pools...)
-		}
-		defer noteAlerts(e, pools, alertsOfPool)
-		return e.show(pools, func(w io.Writer) {
-			listPools(w, pools)
-			if widthOf(e.Out) > 0 || len(s.Classes) > 1 { // else omit it: scripts may parse each line as a pool
-				showCapacities(w, s)
-			}
-		})
 	})
 }
 
@@ -141,14 +139,12 @@ func (poolAddCmd) Help() string {
 		"If a blank disk has the path of a missing pool, you can add it only with pmsapp pool replace."
 }
 
-func (cmd poolAddCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		p, err := c.AddPool(e.ctx, api.NewPool{Node: cmd.Node, Path: cmd.Path, Class: cmd.Class})
-		if err != nil {
-			return err
-		}
-		return e.showNewPool(p)
-	})
+func (cmd poolAddCmd) Run(e *env, c *api.Client) error {
+	p, err := c.AddPool(e.ctx, api.NewPool{Node: cmd.Node, Path: cmd.Path, Class: cmd.Class})
+	if err != nil {
+		return err
+	}
+	return e.showNewPool(p)
 }
 
 func (e *env) showNewPool(p api.Pool) error {
@@ -182,17 +178,15 @@ func (poolEvacuateCmd) examples() []example {
 	return []example{{"Move everything from a pool to other nodes:", "pmsapp pool evacuate node2 /srv/pool1"}}
 }
 
-func (cmd poolEvacuateCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		out, err := c.BeginDrain(e.ctx, cmd.Node, api.Drain{Pool: cmd.Path, Cancel: cmd.Cancel})
-		if err != nil {
-			return err
-		}
-		if cmd.Cancel {
-			return e.done("%s on %s is not evacuated any more.", cmd.Path, cmd.Node)
-		}
-		e.printLastCopies(out)
-		return e.done("%s on %s is being evacuated%s; pmsapp status shows how many replicas are left.", cmd.Path,
-			cmd.Node, waitsFor(out))
-	})
+func (cmd poolEvacuateCmd) Run(e *env, c *api.Client) error {
+	out, err := c.BeginDrain(e.ctx, cmd.Node, api.Drain{Pool: cmd.Path, Cancel: cmd.Cancel})
+	if err != nil {
+		return err
+	}
+	if cmd.Cancel {
+		return e.done("%s on %s is not evacuated any more.", cmd.Path, cmd.Node)
+	}
+	e.printLastCopies(out)
+	return e.done("%s on %s is being evacuated%s; pmsapp status shows how many replicas are left.", cmd.Path,
+		cmd.Node, waitsFor(out))
 }

@@ -18,23 +18,21 @@ func (poolExtendCmd) examples() []example {
 	return []example{{"Add a disk to a joined pool:", "pmsapp pool extend node1 /dev/mapper/pmsapp_3f9a1c-joined sde"}}
 }
 
-func (cmd poolExtendCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		disks, err := e.confirmDisksToJoin(c, cmd.Node, cmd.Disks)
-		if err != nil {
-			return err
-		}
+func (cmd poolExtendCmd) Run(e *env, c *api.Client) error {
+	disks, err := e.confirmDisksToJoin(c, cmd.Node, cmd.Disks)
+	if err != nil {
+		return err
+	}
 
-		p, err := c.ExtendPool(e.ctx, api.ExtendPool{Node: cmd.Node, Pool: cmd.Pool, Disks: disks})
-		if err != nil {
-			return err
-		}
+	p, err := c.ExtendPool(e.ctx, api.ExtendPool{Node: cmd.Node, Pool: cmd.Pool, Disks: disks})
+	if err != nil {
+		return err
+	}
 
-		defer e.noteFindings(p.Path, p.AllFindings())
+	defer e.noteFindings(p.Path, p.AllFindings())
 
-		return e.show(p, func(w io.Writer) {
-			fmt.Fprintf(w, "%s on %s has %s now (%s free).\n", p.Path, p.Node, humanize.Size(p.Size),
-				humanize.Size(p.Free))
-		})
+	return e.show(p, func(w io.Writer) {
+		fmt.Fprintf(w, "%s on %s has %s now (%s free).\n", p.Path, p.Node, humanize.Size(p.Size),
+			humanize.Size(p.Free))
 	})
 }

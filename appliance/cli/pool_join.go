@@ -23,20 +23,18 @@ func (poolJoinCmd) examples() []example {
 	return []example{{"Make one pool of three disks:", "pmsapp pool join node1 sdb sdc sdd"}}
 }
 
-func (cmd poolJoinCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		disks, err := e.confirmDisksToJoin(c, cmd.Node, cmd.Disks)
-		if err != nil {
-			return err
-		}
+func (cmd poolJoinCmd) Run(e *env, c *api.Client) error {
+	disks, err := e.confirmDisksToJoin(c, cmd.Node, cmd.Disks)
+	if err != nil {
+		return err
+	}
 
-		p, err := c.JoinDisks(e.ctx, api.JoinDisks{Node: cmd.Node, Disks: disks, Class: cmd.Class})
-		if err != nil {
-			return err
-		}
+	p, err := c.JoinDisks(e.ctx, api.JoinDisks{Node: cmd.Node, Disks: disks, Class: cmd.Class})
+	if err != nil {
+		return err
+	}
 
-		return e.showNewPool(p)
-	})
+	return e.showNewPool(p)
 }
 
 // confirmDisksToJoin asks whether each disk may be erased, and returns their stable paths.

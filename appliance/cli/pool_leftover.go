@@ -20,28 +20,26 @@ func (poolLeftoverListCmd) examples() []example {
 	return []example{{"See which replicas no volume uses, and how much space they take:", "pmsapp pool leftover list"}}
 }
 
-func (poolLeftoverListCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		all, err := c.Leftovers(e.ctx)
-		if err != nil {
-			return err
-		}
+func (poolLeftoverListCmd) Run(e *env, c *api.Client) error {
+	all, err := c.Leftovers(e.ctx)
+	if err != nil {
+		return err
+	}
 
-		return e.show(all, func(w io.Writer) {
-			row(w, "VOLUME", "NODE", "POOL", "USED", "NOTE")
-			for _, l := range all {
-				used, note := "-", "the volume has other replicas"
-				if l.Used != nil {
-					used = humanize.Size(*l.Used)
-				}
-
-				if l.MayBeLastCopy {
-					note = "may be the last copy of its data"
-				}
-
-				row(w, l.Volume, l.Node, l.Pool, used, note)
+	return e.show(all, func(w io.Writer) {
+		row(w, "VOLUME", "NODE", "POOL", "USED", "NOTE")
+		for _, l := range all {
+			used, note := "-", "the volume has other replicas"
+			if l.Used != nil {
+				used = humanize.Size(*l.Used)
 			}
-		})
+
+			if l.MayBeLastCopy {
+				note = "may be the last copy of its data"
+			}
+
+			row(w, l.Volume, l.Node, l.Pool, used, note)
+		}
 	})
 }
 
@@ -55,34 +53,32 @@ func (poolLeftoverDeleteCmd) examples() []example {
 	return []example{{"Free the space of such a replica:", "pmsapp pool leftover delete vm1 --node node2 --yes"}}
 }
 
-func (cmd poolLeftoverDeleteCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		all, err := c.Leftovers(e.ctx)
-		if err != nil {
-			return err
-		}
+func (cmd poolLeftoverDeleteCmd) Run(e *env, c *api.Client) error {
+	all, err := c.Leftovers(e.ctx)
+	if err != nil {
+		return err
+	}
 
-		l, err := cmd.choose(all)
-		if err != nil {
-			return err
-		}
+	l, err := cmd.choose(all)
+	if err != nil {
+		return err
+	}
 
-		effect := fmt.Sprintf("deleting the leftover replica of %s on %s destroys its data and its snapshots", l.Volume,
-			l.Node)
-		if l.MayBeLastCopy {
-			effect += ", of which it may be the last copy"
-		}
+	effect := fmt.Sprintf("deleting the leftover replica of %s on %s destroys its data and its snapshots", l.Volume,
+		l.Node)
+	if l.MayBeLastCopy {
+		effect += ", of which it may be the last copy"
+	}
 
-		if err := e.confirmIrreversible(effect, "Delete it?", nil); err != nil {
-			return err
-		}
+	if err := e.confirmIrreversible(effect, "Delete it?", nil); err != nil {
+		return err
+	}
 
-		if err := c.DeleteLeftover(e.ctx, l.PoolID, l.VolumeID); err != nil {
-			return err
-		}
+	if err := c.DeleteLeftover(e.ctx, l.PoolID, l.VolumeID); err != nil {
+		return err
+	}
 
-		return e.done("The leftover replica of %s on %s is deleted.", l.Volume, l.Node)
-	})
+	return e.done("The leftover replica of %s on %s is deleted.", l.Volume, l.Node)
 }
 
 // choose returns the one leftover that the command names.

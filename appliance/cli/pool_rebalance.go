@@ -28,43 +28,41 @@ func (poolRebalanceCmd) Help() string {
 		"replicas over rooms keep the destination pools below 75 % full."
 }
 
-func (cmd poolRebalanceCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		plan, err := c.PlanRebalance(e.ctx)
-		if err != nil {
-			return err
-		}
+func (cmd poolRebalanceCmd) Run(e *env, c *api.Client) error {
+	plan, err := c.PlanRebalance(e.ctx)
+	if err != nil {
+		return err
+	}
 
-		if len(plan.Moves) == 0 {
-			return e.show(plan, func(w io.Writer) {
-				fmt.Fprintln(w, "No pool needs a move, or none would help. Nothing was changed. If a pool is short of "+
-					"space, pmsapp status says what it needs.")
-			})
-		}
+	if len(plan.Moves) == 0 {
+		return e.show(plan, func(w io.Writer) {
+			fmt.Fprintln(w, "No pool needs a move, or none would help. Nothing was changed. If a pool is short of "+
+				"space, pmsapp status says what it needs.")
+		})
+	}
 
-		if cmd.DryRun {
-			return e.showMoves(plan, "Nothing was changed. Without --dry-run, these replicas move.")
-		}
+	if cmd.DryRun {
+		return e.showMoves(plan, "Nothing was changed. Without --dry-run, these replicas move.")
+	}
 
-		if err := e.confirm("Move these replicas?", func() (string, error) {
-			var preview strings.Builder
-			printMoves(&preview, plan)
+	if err := e.confirm("Move these replicas?", func() (string, error) {
+		var preview strings.Builder
+		printMoves(&preview, plan)
 
-			var table strings.Builder
-			err := layOut(&table, preview.String(), widthOf(e.Out))
+		var table strings.Builder
+		err := layOut(&table, preview.String(), widthOf(e.Out))
 
-			return table.String() + "Guests go on, but may be slower during the copies.", err
-		}); err != nil {
-			return err
-		}
+		return table.String() + "Guests go on, but may be slower during the copies.", err
+	}); err != nil {
+		return err
+	}
 
-		if _, err := c.Rebalance(e.ctx, plan); err != nil {
-			return err
-		}
+	if _, err := c.Rebalance(e.ctx, plan); err != nil {
+		return err
+	}
 
-		return e.showMoves(plan, "These moves have begun. Each old replica is deleted when the new one is in sync. "+
-			"pmsapp task list shows the progress.")
-	})
+	return e.showMoves(plan, "These moves have begun. Each old replica is deleted when the new one is in sync. "+
+		"pmsapp task list shows the progress.")
 }
 
 func (e *env) showMoves(plan api.Rebalance, conclusion string) error {

@@ -27,22 +27,20 @@ func (repositoryListCmd) examples() []example {
 	return []example{{"List the repositories:", "pmsapp repository list"}}
 }
 
-func (repositoryListCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		all, err := c.Repositories(e.ctx)
-		if err != nil {
-			return err
-		}
-		return e.show(all, func(w io.Writer) {
-			row(w, "REPOSITORY", "ADDRESS", "USE", "LAST GOOD RUN", "TROUBLE")
-			for _, r := range all {
-				use := "backups"
-				if r.ReadOnly {
-					use = "read-only"
-				}
-				row(w, r.Name, r.Address, use, ago(r.LastRun), r.Trouble)
+func (repositoryListCmd) Run(e *env, c *api.Client) error {
+	all, err := c.Repositories(e.ctx)
+	if err != nil {
+		return err
+	}
+	return e.show(all, func(w io.Writer) {
+		row(w, "REPOSITORY", "ADDRESS", "USE", "LAST GOOD RUN", "TROUBLE")
+		for _, r := range all {
+			use := "backups"
+			if r.ReadOnly {
+				use = "read-only"
 			}
-		})
+			row(w, r.Name, r.Address, use, ago(r.LastRun), r.Trouble)
+		}
 	})
 }
 
@@ -74,17 +72,15 @@ func (repositoryShowCmd) Help() string {
 	return "The repository's provider might count more traffic than this command shows."
 }
 
-func (cmd repositoryShowCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		if !cmd.Sheet {
-			return e.printRepository(c.Repository(e.ctx, cmd.Name))
-		}
-		s, err := c.RecoverySheet(e.ctx, cmd.Name)
-		if err != nil {
-			return err
-		}
-		return e.show(s, func(w io.Writer) { fmt.Fprintln(w, strings.Join(s.Lines, "\n")) })
-	})
+func (cmd repositoryShowCmd) Run(e *env, c *api.Client) error {
+	if !cmd.Sheet {
+		return e.printRepository(c.Repository(e.ctx, cmd.Name))
+	}
+	s, err := c.RecoverySheet(e.ctx, cmd.Name)
+	if err != nil {
+		return err
+	}
+	return e.show(s, func(w io.Writer) { fmt.Fprintln(w, strings.Join(s.Lines, "\n")) })
 }
 
 // printRepository prints one repository. If err is not nil, it only returns err.
@@ -213,25 +209,23 @@ func (repositoryRemoveCmd) examples() []example {
 	return []example{{"Forget a repository:", "pmsapp repository remove offsite"}}
 }
 
-func (cmd repositoryRemoveCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		r, err := c.Repository(e.ctx, cmd.Name)
-		if err != nil {
+func (cmd repositoryRemoveCmd) Run(e *env, c *api.Client) error {
+	r, err := c.Repository(e.ctx, cmd.Name)
+	if err != nil {
+		return err
+	}
+	if !r.Confirmed {
+		effect := "the cluster forgets the passphrase of " + r.Name + ", so only the recovery sheet opens its " +
+			"backups, and nobody has confirmed that sheet"
+		if err := e.confirmIrreversible(effect, "Remove it?", nil); err != nil {
 			return err
 		}
-		if !r.Confirmed {
-			effect := "the cluster forgets the passphrase of " + r.Name + ", so only the recovery sheet opens its " +
-				"backups, and nobody has confirmed that sheet"
-			if err := e.confirmIrreversible(effect, "Remove it?", nil); err != nil {
-				return err
-			}
-		}
-		if err := c.RemoveRepository(e.ctx, cmd.Name); err != nil {
-			return err
-		}
-		return e.done("Repository %s is removed. Its backups stay at %s, and only the recovery sheet opens them.",
-			r.Name, r.Address)
-	})
+	}
+	if err := c.RemoveRepository(e.ctx, cmd.Name); err != nil {
+		return err
+	}
+	return e.done("Repository %s is removed. Its backups stay at %s, and only the recovery sheet opens them.",
+		r.Name, r.Address)
 }
 
 type repositoryTakeOverCmd struct {
@@ -242,16 +236,14 @@ func (repositoryTakeOverCmd) examples() []example {
 	return []example{{"Let this cluster write to a repository, and no other:", "pmsapp repository take-over offsite"}}
 }
 
-func (cmd repositoryTakeOverCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		effect := "any other cluster that backs up to " + cmd.Name +
-			" stops doing so, and this one collects garbage there"
-		if err := e.confirmIrreversible(effect, "Take it over?", func() error {
-			_, err := c.Repository(e.ctx, cmd.Name)
-			return err
-		}); err != nil {
-			return err
-		}
-		return e.printRepository(c.TakeOverRepository(e.ctx, cmd.Name))
-	})
+func (cmd repositoryTakeOverCmd) Run(e *env, c *api.Client) error {
+	effect := "any other cluster that backs up to " + cmd.Name +
+		" stops doing so, and this one collects garbage there"
+	if err := e.confirmIrreversible(effect, "Take it over?", func() error {
+		_, err := c.Repository(e.ctx, cmd.Name)
+		return err
+	}); err != nil {
+		return err
+	}
+	return e.printRepository(c.TakeOverRepository(e.ctx, cmd.Name))
 }

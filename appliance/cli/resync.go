@@ -23,14 +23,12 @@ func (resyncShowCmd) examples() []example {
 	return []example{{"See how fast resyncs and scrubs may be, and why:", "pmsapp resync show"}}
 }
 
-func (resyncShowCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		s, err := c.Throttle(e.ctx)
-		if err != nil {
-			return err
-		}
-		return e.throttle(s)
-	})
+func (resyncShowCmd) Run(e *env, c *api.Client) error {
+	s, err := c.Throttle(e.ctx)
+	if err != nil {
+		return err
+	}
+	return e.throttle(s)
 }
 
 type resyncPauseCmd struct{}

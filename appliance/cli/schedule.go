@@ -115,19 +115,17 @@ func (scheduleCreateCmd) Help() string {
 		"but still sends only what is new."
 }
 
-func (cmd scheduleCreateCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		only, several := backupTo(cmd.BackupTo)
-		s, err := c.CreateSchedule(e.ctx, api.NewSchedule{Name: cmd.Name, Volumes: cmd.Volumes,
-			ScheduleRules: cmd.withLocalZone(), BackupTo: only, Destinations: several, Freeze: cmd.Freeze})
-		if err == nil && cmd.Freeze {
-			e.printProgress(windowsFreezeNotice)
-		}
-		if err == nil {
-			cmd.printLockNotice(e)
-		}
-		return e.printSchedule(s, err)
-	})
+func (cmd scheduleCreateCmd) Run(e *env, c *api.Client) error {
+	only, several := backupTo(cmd.BackupTo)
+	s, err := c.CreateSchedule(e.ctx, api.NewSchedule{Name: cmd.Name, Volumes: cmd.Volumes,
+		ScheduleRules: cmd.withLocalZone(), BackupTo: only, Destinations: several, Freeze: cmd.Freeze})
+	if err == nil && cmd.Freeze {
+		e.printProgress(windowsFreezeNotice)
+	}
+	if err == nil {
+		cmd.printLockNotice(e)
+	}
+	return e.printSchedule(s, err)
 }
 
 type scheduleSetCmd struct {
@@ -229,26 +227,24 @@ func (scheduleListCmd) examples() []example {
 	return []example{{"See all schedules, and when the next snapshots are due:", "pmsapp schedule list"}}
 }
 
-func (scheduleListCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		list, err := c.Schedules(e.ctx, api.Page{})
-		if err != nil {
-			return err
-		}
-		return e.show(list, func(w io.Writer) {
-			row(w, "SCHEDULE", "VOLUMES", "EVERY", "KEEPS", "SNAPSHOTS", "NEXT", "TROUBLE")
-			for _, s := range list {
-				keeps := keepsOf(s.ScheduleRules)
-				if s.BackupTo != "" {
-					keeps += " in " + destinationsOf(s)
-				}
-				if s.LockDays != nil {
-					keeps += ", locked for " + plural(int(*s.LockDays), "day")
-				}
-				row(w, s.Name, strings.Join(s.Volumes, ","), everyOf(s), keeps, fmt.Sprint(s.Snapshots), nextOf(s),
-					s.Trouble)
+func (scheduleListCmd) Run(e *env, c *api.Client) error {
+	list, err := c.Schedules(e.ctx, api.Page{})
+	if err != nil {
+		return err
+	}
+	return e.show(list, func(w io.Writer) {
+		row(w, "SCHEDULE", "VOLUMES", "EVERY", "KEEPS", "SNAPSHOTS", "NEXT", "TROUBLE")
+		for _, s := range list {
+			keeps := keepsOf(s.ScheduleRules)
+			if s.BackupTo != "" {
+				keeps += " in " + destinationsOf(s)
 			}
-		})
+			if s.LockDays != nil {
+				keeps += ", locked for " + plural(int(*s.LockDays), "day")
+			}
+			row(w, s.Name, strings.Join(s.Volumes, ","), everyOf(s), keeps, fmt.Sprint(s.Snapshots), nextOf(s),
+				s.Trouble)
+		}
 	})
 }
 
@@ -304,11 +300,9 @@ func (scheduleShowCmd) examples() []example {
 	return []example{{"See a schedule, with its volumes:", "pmsapp schedule show hourly"}}
 }
 
-func (cmd scheduleShowCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		s, err := c.Schedule(e.ctx, cmd.Name)
-		return e.printSchedule(s, err)
-	})
+func (cmd scheduleShowCmd) Run(e *env, c *api.Client) error {
+	s, err := c.Schedule(e.ctx, cmd.Name)
+	return e.printSchedule(s, err)
 }
 
 // printSchedule prints one schedule. If err is not nil, it only returns err.
@@ -425,14 +419,12 @@ func (scheduleRunCmd) Help() string {
 		"until that guest next starts."
 }
 
-func (cmd scheduleRunCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		made, err := c.RunSchedule(e.ctx, cmd.Name)
-		if err != nil {
-			return err
-		}
-		return e.printNewSnapshots(made)
-	})
+func (cmd scheduleRunCmd) Run(e *env, c *api.Client) error {
+	made, err := c.RunSchedule(e.ctx, cmd.Name)
+	if err != nil {
+		return err
+	}
+	return e.printNewSnapshots(made)
 }
 
 type scheduleDeleteCmd struct {
@@ -443,12 +435,10 @@ func (scheduleDeleteCmd) examples() []example {
 	return []example{{"Delete a schedule:", "pmsapp schedule delete hourly"}}
 }
 
-func (cmd scheduleDeleteCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		if err := c.DeleteSchedule(e.ctx, cmd.Name); err != nil {
-			return err
-		}
-		return e.done("Schedule %s is deleted. Its backups and snapshots stay until you delete them, but a full "+
-			"pool deletes snapshots.", cmd.Name)
-	})
+func (cmd scheduleDeleteCmd) Run(e *env, c *api.Client) error {
+	if err := c.DeleteSchedule(e.ctx, cmd.Name); err != nil {
+		return err
+	}
+	return e.done("Schedule %s is deleted. Its backups and snapshots stay until you delete them, but a full "+
+		"pool deletes snapshots.", cmd.Name)
 }

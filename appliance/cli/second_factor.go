@@ -29,27 +29,25 @@ type secondFactors struct {
 	Users    []api.User `json:"users"`
 }
 
-func (secondFactorListCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		rule, err := c.SecondFactor(e.ctx)
-		if err != nil {
-			return err
-		}
-		all, err := c.Users(e.ctx)
-		if err != nil {
-			return err
-		}
-		return e.show(secondFactors{rule.Required, all}, func(w io.Writer) {
-			row(w, "USER", "SECOND FACTOR", "RECOVERY CODES")
-			for _, u := range all {
-				if u.SecondFactor {
-					row(w, u.Name, "yes", strconv.Itoa(u.RecoveryCodes))
-				} else {
-					row(w, u.Name, "no", "")
-				}
+func (secondFactorListCmd) Run(e *env, c *api.Client) error {
+	rule, err := c.SecondFactor(e.ctx)
+	if err != nil {
+		return err
+	}
+	all, err := c.Users(e.ctx)
+	if err != nil {
+		return err
+	}
+	return e.show(secondFactors{rule.Required, all}, func(w io.Writer) {
+		row(w, "USER", "SECOND FACTOR", "RECOVERY CODES")
+		for _, u := range all {
+			if u.SecondFactor {
+				row(w, u.Name, "yes", strconv.Itoa(u.RecoveryCodes))
+			} else {
+				row(w, u.Name, "no", "")
 			}
-			printRequirement(w, rule)
-		})
+		}
+		printRequirement(w, rule)
 	})
 }
 
@@ -74,14 +72,12 @@ func (secondFactorRequireCmd) Help() string {
 	return "You must set up your own second factor before you can require one for all users."
 }
 
-func (cmd secondFactorRequireCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		rule, err := c.RequireSecondFactor(e.ctx, cmd.State == "on")
-		if err != nil {
-			return err
-		}
-		return e.show(rule, func(w io.Writer) { printRequirement(w, rule) })
-	})
+func (cmd secondFactorRequireCmd) Run(e *env, c *api.Client) error {
+	rule, err := c.RequireSecondFactor(e.ctx, cmd.State == "on")
+	if err != nil {
+		return err
+	}
+	return e.show(rule, func(w io.Writer) { printRequirement(w, rule) })
 }
 
 type secondFactorRemoveCmd struct {

@@ -13,13 +13,11 @@ func (shareAcceptFilesCmd) examples() []example {
 	}
 }
 
-func (cmd shareAcceptFilesCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		left, err := c.AcceptFiles(e.ctx, cmd.Share, cmd.Paths)
-		if err != nil {
-			return err
-		}
+func (cmd shareAcceptFilesCmd) Run(e *env, c *api.Client) error {
+	left, err := c.AcceptFiles(e.ctx, cmd.Share, cmd.Paths)
+	if err != nil {
+		return err
+	}
 
-		return e.showUncertainFiles(cmd.Share, left)
-	})
+	return e.showUncertainFiles(cmd.Share, left)
 }

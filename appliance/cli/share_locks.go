@@ -23,22 +23,20 @@ func (shareLocksCmd) Help() string {
 		"they cannot, mount with the option locallocks. Other hosts then do not see the Mac's locks."
 }
 
-func (cmd shareLocksCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		all, err := c.ShareLocks(e.ctx, cmd.Share)
-		if err != nil {
-			return err
+func (cmd shareLocksCmd) Run(e *env, c *api.Client) error {
+	all, err := c.ShareLocks(e.ctx, cmd.Share)
+	if err != nil {
+		return err
+	}
+	return e.show(all, func(w io.Writer) {
+		if len(all) == 0 {
+			fmt.Fprintf(w, "No client has locked anything in %s.\n", cmd.Share)
+			return
 		}
-		return e.show(all, func(w io.Writer) {
-			if len(all) == 0 {
-				fmt.Fprintf(w, "No client has locked anything in %s.\n", cmd.Share)
-				return
-			}
-			showLocks(w, all)
-			if slices.ContainsFunc(all, func(l api.ShareLock) bool { return l.BeforeRestart }) {
-				fmt.Fprintln(w, "\nA client that has restarted gets such locks back if you run sm-notify -f there.")
-			}
-		})
+		showLocks(w, all)
+		if slices.ContainsFunc(all, func(l api.ShareLock) bool { return l.BeforeRestart }) {
+			fmt.Fprintln(w, "\nA client that has restarted gets such locks back if you run sm-notify -f there.")
+		}
 	})
 }
 

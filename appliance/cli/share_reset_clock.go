@@ -25,19 +25,17 @@ func (shareResetClockCmd) Help() string {
 		"its own clock is the only usable one until another node has answered."
 }
 
-func (cmd shareResetClockCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		if err := c.ResetShareClock(e.ctx, cmd.Share); err != nil {
-			return err
-		}
+func (cmd shareResetClockCmd) Run(e *env, c *api.Client) error {
+	if err := c.ResetShareClock(e.ctx, cmd.Share); err != nil {
+		return err
+	}
 
-		share, err := c.Share(e.ctx, cmd.Share)
-		if err != nil {
-			return err
-		}
+	share, err := c.Share(e.ctx, cmd.Share)
+	if err != nil {
+		return err
+	}
 
-		return e.show(share, func(w io.Writer) {
-			fmt.Fprintf(w, "The share %s dates its files by the cluster's time.\n", share.Name)
-		})
+	return e.show(share, func(w io.Writer) {
+		fmt.Fprintf(w, "The share %s dates its files by the cluster's time.\n", share.Name)
 	})
 }

@@ -26,15 +26,13 @@ func (shareUncertainFilesCmd) Help() string {
 		"--former-tree may still find a newer version."
 }
 
-func (cmd shareUncertainFilesCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		files, err := c.UncertainFiles(e.ctx, cmd.Share)
-		if err != nil {
-			return err
-		}
+func (cmd shareUncertainFilesCmd) Run(e *env, c *api.Client) error {
+	files, err := c.UncertainFiles(e.ctx, cmd.Share)
+	if err != nil {
+		return err
+	}
 
-		return e.showUncertainFiles(cmd.Share, files)
-	})
+	return e.showUncertainFiles(cmd.Share, files)
 }
 
 func (e *env) showUncertainFiles(share string, files api.UncertainFiles) error {

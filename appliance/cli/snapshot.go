@@ -130,21 +130,19 @@ func (snapshotListCmd) examples() []example {
 	return []example{{"List snapshots:", "pmsapp snapshot list vm1"}}
 }
 
-func (cmd snapshotListCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		list, err := c.Snapshots(e.ctx, cmd.Volume, api.Page{Prefix: cmd.Prefix})
-		if err != nil {
-			return err
+func (cmd snapshotListCmd) Run(e *env, c *api.Client) error {
+	list, err := c.Snapshots(e.ctx, cmd.Volume, api.Page{Prefix: cmd.Prefix})
+	if err != nil {
+		return err
+	}
+	defer noteAlerts(e, list, alertsOfSnapshot)
+	return e.show(list, func(w io.Writer) {
+		with := consistencyColumn(list, func(s api.Snapshot) string { return s.Consistency })
+		row(w, with("CONSISTENCY", "VOLUME", "SNAPSHOT", "AGE", "SIZE", "WHOLE ON", "KEPT FOR", "USED", "NOTE")...)
+		for _, s := range list {
+			row(w, with(s.Consistency, s.Volume, s.Name, seconds(time.Since(s.Time).Seconds()),
+				humanize.Size(s.Size), placesOf(s), describeRetention(s), usedBytes(s.Used), s.Note)...)
 		}
-		defer noteAlerts(e, list, alertsOfSnapshot)
-		return e.show(list, func(w io.Writer) {
-			with := consistencyColumn(list, func(s api.Snapshot) string { return s.Consistency })
-			row(w, with("CONSISTENCY", "VOLUME", "SNAPSHOT", "AGE", "SIZE", "WHOLE ON", "KEPT FOR", "USED", "NOTE")...)
-			for _, s := range list {
-				row(w, with(s.Consistency, s.Volume, s.Name, seconds(time.Since(s.Time).Seconds()),
-					humanize.Size(s.Size), placesOf(s), describeRetention(s), usedBytes(s.Used), s.Note)...)
-			}
-		})
 	})
 }
 
@@ -209,11 +207,9 @@ func (snapshotShowCmd) Help() string {
 		"crash-consistent."
 }
 
-func (cmd snapshotShowCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		s, err := c.Snapshot(e.ctx, cmd.Volume, cmd.Snapshot)
-		return e.printSnapshot(s, err)
-	})
+func (cmd snapshotShowCmd) Run(e *env, c *api.Client) error {
+	s, err := c.Snapshot(e.ctx, cmd.Volume, cmd.Snapshot)
+	return e.printSnapshot(s, err)
 }
 
 // printSnapshot prints one snapshot. If err is not nil, it only returns err.
@@ -322,26 +318,24 @@ func (snapshotDeleteCmd) Help() string {
 		"Discards of partial chunks, or of data that a clone shares, stop when the pool is 90 % full."
 }
 
-func (cmd snapshotDeleteCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		if err := e.confirm("Delete it?", func() (string, error) {
-			s, err := c.Snapshot(e.ctx, cmd.Volume, cmd.Snapshot)
-			return losesOldState(s, time.Now()), err
-		}); err != nil {
-			return err
+func (cmd snapshotDeleteCmd) Run(e *env, c *api.Client) error {
+	if err := e.confirm("Delete it?", func() (string, error) {
+		s, err := c.Snapshot(e.ctx, cmd.Volume, cmd.Snapshot)
+		return losesOldState(s, time.Now()), err
+	}); err != nil {
+		return err
+	}
+	out, err := c.DropSnapshot(e.ctx, cmd.Volume, cmd.Snapshot)
+	if err != nil {
+		return err
+	}
+	return e.show(out, func(w io.Writer) {
+		if len(out.Readers) > 0 {
+			fmt.Fprintf(w, "Snapshot %s of %s is deleted. %s\n", cmd.Snapshot, cmd.Volume, sharedBy(out.Readers))
+			return
 		}
-		out, err := c.DropSnapshot(e.ctx, cmd.Volume, cmd.Snapshot)
-		if err != nil {
-			return err
-		}
-		return e.show(out, func(w io.Writer) {
-			if len(out.Readers) > 0 {
-				fmt.Fprintf(w, "Snapshot %s of %s is deleted. %s\n", cmd.Snapshot, cmd.Volume, sharedBy(out.Readers))
-				return
-			}
-			fmt.Fprintf(w, "Snapshot %s of %s is deleted; its space is freed in the background.\n", cmd.Snapshot,
-				cmd.Volume)
-		})
+		fmt.Fprintf(w, "Snapshot %s of %s is deleted; its space is freed in the background.\n", cmd.Snapshot,
+			cmd.Volume)
 	})
 }
 

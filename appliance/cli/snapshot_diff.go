@@ -16,17 +16,15 @@ func (snapshotDiffCmd) examples() []example {
 	return []example{{"See what changed between two snapshots:", "pmsapp snapshot diff vm1 monday tuesday"}}
 }
 
-func (cmd snapshotDiffCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		all, err := c.DiffSnapshots(e.ctx, cmd.Volume, cmd.Snapshot, cmd.With, 0)
-		for err == nil && all.Next > 0 {
-			var more api.Difference
-			more, err = c.DiffSnapshots(e.ctx, cmd.Volume, cmd.Snapshot, cmd.With, all.Next)
-			all.Ranges, all.Next = append(all.Ranges, more.Ranges...), more.Next
-		}
-		if err != nil {
-			return err
-		}
-		return json.NewEncoder(e.Out).Encode(all)
-	})
+func (cmd snapshotDiffCmd) Run(e *env, c *api.Client) error {
+	all, err := c.DiffSnapshots(e.ctx, cmd.Volume, cmd.Snapshot, cmd.With, 0)
+	for err == nil && all.Next > 0 {
+		var more api.Difference
+		more, err = c.DiffSnapshots(e.ctx, cmd.Volume, cmd.Snapshot, cmd.With, all.Next)
+		all.Ranges, all.Next = append(all.Ranges, more.Ranges...), more.Next
+	}
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(e.Out).Encode(all)
 }

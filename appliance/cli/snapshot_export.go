@@ -26,23 +26,21 @@ func (snapshotExportCmd) Help() string {
 		"that a plugin has made."
 }
 
-func (cmd snapshotExportCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		export := api.NewSnapshotLUN{Host: cmd.Host}
-		if len(cmd.Address) > 0 {
-			export.Addresses = new(api.Addresses(cmd.Address))
+func (cmd snapshotExportCmd) Run(e *env, c *api.Client) error {
+	export := api.NewSnapshotLUN{Host: cmd.Host}
+	if len(cmd.Address) > 0 {
+		export.Addresses = new(api.Addresses(cmd.Address))
+	}
+	out, err := c.ExportSnapshot(e.ctx, cmd.Volume, cmd.Snapshot, export)
+	if err != nil {
+		return err
+	}
+	return e.show(out, func(w io.Writer) {
+		fmt.Fprintf(w, "Snapshot %s of %s is LUN %d of %s, read-only%s\n", out.Snapshot, out.Volume, out.Number,
+			out.Target, fromText(out.Addresses))
+		for _, p := range out.HostPortals {
+			fmt.Fprintf(w, "  %s\n", api.ISCSIURL(p, out.Target, out.Number))
 		}
-		out, err := c.ExportSnapshot(e.ctx, cmd.Volume, cmd.Snapshot, export)
-		if err != nil {
-			return err
-		}
-		return e.show(out, func(w io.Writer) {
-			fmt.Fprintf(w, "Snapshot %s of %s is LUN %d of %s, read-only%s\n", out.Snapshot, out.Volume, out.Number,
-				out.Target, fromText(out.Addresses))
-			for _, p := range out.HostPortals {
-				fmt.Fprintf(w, "  %s\n", api.ISCSIURL(p, out.Target, out.Number))
-			}
-			e.mentionScript(w, out.Volume+" "+humanize.Option("--snapshot", out.Snapshot))
-		})
+		e.mentionScript(w, out.Volume+" "+humanize.Option("--snapshot", out.Snapshot))
 	})
 }

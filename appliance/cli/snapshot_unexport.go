@@ -16,11 +16,9 @@ func (snapshotUnexportCmd) Help() string {
 	return "If Proxmox reports too many \"exported snapshots\", end an export with this command."
 }
 
-func (cmd snapshotUnexportCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		if err := c.UnexportSnapshot(e.ctx, cmd.Volume, cmd.Snapshot); err != nil {
-			return err
-		}
-		return e.done("No host can read snapshot %s of %s any more; it is kept.", cmd.Snapshot, cmd.Volume)
-	})
+func (cmd snapshotUnexportCmd) Run(e *env, c *api.Client) error {
+	if err := c.UnexportSnapshot(e.ctx, cmd.Volume, cmd.Snapshot); err != nil {
+		return err
+	}
+	return e.done("No host can read snapshot %s of %s any more; it is kept.", cmd.Snapshot, cmd.Volume)
 }

@@ -30,14 +30,12 @@ func (standbyShowCmd) examples() []example {
 	return []example{{"List the recovery points:", "pmsapp standby show"}}
 }
 
-func (standbyShowCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		s, err := c.Standby(e.ctx)
-		if err != nil {
-			return err
-		}
-		return e.show(s, func(w io.Writer) { showStandby(w, s) })
-	})
+func (standbyShowCmd) Run(e *env, c *api.Client) error {
+	s, err := c.Standby(e.ctx)
+	if err != nil {
+		return err
+	}
+	return e.show(s, func(w io.Writer) { showStandby(w, s) })
 }
 
 func showStandby(w io.Writer, s api.Standby) {
@@ -241,11 +239,9 @@ func (standbyRemoveCmd) examples() []example {
 	return []example{{"End the pair:", "pmsapp standby remove"}}
 }
 
-func (cmd standbyRemoveCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		if err := c.RemoveStandby(e.ctx); err != nil {
-			return err
-		}
-		return e.done("The pair has ended at this site. Run the same command at the other one.")
-	})
+func (cmd standbyRemoveCmd) Run(e *env, c *api.Client) error {
+	if err := c.RemoveStandby(e.ctx); err != nil {
+		return err
+	}
+	return e.done("The pair has ended at this site. Run the same command at the other one.")
 }

@@ -16,24 +16,22 @@ func (standbyDemoteCmd) examples() []example {
 	return []example{{"Begin a planned move at the primary, after its guests are shut down:", "pmsapp standby demote"}}
 }
 
-func (cmd standbyDemoteCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		d, err := c.DemoteSite(e.ctx, api.DemoteSite{Cancel: cmd.Cancel, Force: cmd.Force})
-		if err != nil {
-			return err
+func (cmd standbyDemoteCmd) Run(e *env, c *api.Client) error {
+	d, err := c.DemoteSite(e.ctx, api.DemoteSite{Cancel: cmd.Cancel, Force: cmd.Force})
+	if err != nil {
+		return err
+	}
+	return e.show(d, func(w io.Writer) {
+		for _, line := range describeReadiness(d) {
+			fmt.Fprintln(w, line)
 		}
-		return e.show(d, func(w io.Writer) {
-			for _, line := range describeReadiness(d) {
-				fmt.Fprintln(w, line)
-			}
-			if cmd.Cancel {
-				fmt.Fprintln(w, "No volume is demoted any more.")
-			} else {
-				fmt.Fprintln(w, "This site is demoted. Run pmsapp standby promote at the standby.\n"+
-					"If that site has already taken over, run pmsapp standby invite there, and pmsapp standby pair "+
-					"here.")
-			}
-		})
+		if cmd.Cancel {
+			fmt.Fprintln(w, "No volume is demoted any more.")
+		} else {
+			fmt.Fprintln(w, "This site is demoted. Run pmsapp standby promote at the standby.\n"+
+				"If that site has already taken over, run pmsapp standby invite there, and pmsapp standby pair "+
+				"here.")
+		}
 	})
 }
 

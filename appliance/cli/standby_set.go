@@ -29,42 +29,40 @@ func (standbySetCmd) Help() string {
 		"until only 6 % of a pool is free."
 }
 
-func (cmd standbySetCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		change, err := cmd.settings(e, c)
+func (cmd standbySetCmd) Run(e *env, c *api.Client) error {
+	change, err := cmd.settings(e, c)
+	if err != nil {
+		return err
+	}
+
+	if cmd.DryRun || cmd.Prune && !e.Yes {
+		change.Prune = api.PrunePreview
+		preview, err := c.SetStandby(e.ctx, change)
 		if err != nil {
 			return err
 		}
 
-		if cmd.DryRun || cmd.Prune && !e.Yes {
-			change.Prune = api.PrunePreview
-			preview, err := c.SetStandby(e.ctx, change)
-			if err != nil {
+		text := describePruning(*preview.Pruned)
+		if cmd.DryRun {
+			return e.show(preview.Pruned, func(w io.Writer) { fmt.Fprintln(w, "Pruning "+text+".") })
+		}
+
+		if len(preview.Pruned.Deleted)+len(preview.Pruned.Trimmed) > 0 {
+			if err := e.confirmIrreversible("pruning "+text, "Prune now?", nil); err != nil {
 				return err
 			}
-
-			text := describePruning(*preview.Pruned)
-			if cmd.DryRun {
-				return e.show(preview.Pruned, func(w io.Writer) { fmt.Fprintln(w, "Pruning "+text+".") })
-			}
-
-			if len(preview.Pruned.Deleted)+len(preview.Pruned.Trimmed) > 0 {
-				if err := e.confirmIrreversible("pruning "+text, "Prune now?", nil); err != nil {
-					return err
-				}
-			}
 		}
+	}
 
-		if cmd.Prune {
-			change.Prune = api.PruneNow
-		}
+	if cmd.Prune {
+		change.Prune = api.PruneNow
+	}
 
-		s, err := c.SetStandby(e.ctx, change)
-		if err != nil {
-			return err
-		}
-		return e.show(s, func(w io.Writer) { showStandby(w, s) })
-	})
+	s, err := c.SetStandby(e.ctx, change)
+	if err != nil {
+		return err
+	}
+	return e.show(s, func(w io.Writer) { showStandby(w, s) })
 }
 
 // describePruning returns the end of a sentence that begins with "pruning".

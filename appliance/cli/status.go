@@ -31,26 +31,24 @@ func (statusCmd) Help() string {
 		"scratch, unscheduled, paused, no-config, stale-config or split (disks in different repositories)."
 }
 
-func (cmd statusCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		s, err := c.Status(e.ctx, cmd.Local)
-		if err != nil {
-			return err
-		}
+func (cmd statusCmd) Run(e *env, c *api.Client) error {
+	s, err := c.Status(e.ctx, cmd.Local)
+	if err != nil {
+		return err
+	}
 
-		err = e.show(s, func(w io.Writer) {
-			if !cmd.All && !cmd.Local && isQuiet(s) {
-				showQuietStatus(w, s)
-			} else { // A pipe gets all warnings and volumes, because scripts may look for any.
-				showStatus(w, s, cmd.All || widthOf(e.Out) == 0)
-			}
-		})
-		if err != nil {
-			return err
+	err = e.show(s, func(w io.Writer) {
+		if !cmd.All && !cmd.Local && isQuiet(s) {
+			showQuietStatus(w, s)
+		} else { // A pipe gets all warnings and volumes, because scripts may look for any.
+			showStatus(w, s, cmd.All || widthOf(e.Out) == 0)
 		}
-
-		return cmd.verdict(s)
 	})
+	if err != nil {
+		return err
+	}
+
+	return cmd.verdict(s)
 }
 
 // describeLeader says which node leads. Scripts parse the long form to find the leader, so its wording must not change.

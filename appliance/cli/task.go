@@ -27,14 +27,12 @@ func (taskListCmd) examples() []example {
 	return []example{{"See all long-running tasks: resyncs, backups, replacements:", "pmsapp task list"}}
 }
 
-func (taskListCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		all, err := c.AllTasks(e.ctx)
-		if err != nil {
-			return err
-		}
-		return e.show(all, func(w io.Writer) { showTasks(w, all) })
-	})
+func (taskListCmd) Run(e *env, c *api.Client) error {
+	all, err := c.AllTasks(e.ctx)
+	if err != nil {
+		return err
+	}
+	return e.show(all, func(w io.Writer) { showTasks(w, all) })
 }
 
 // taskArg names a task.
@@ -48,15 +46,13 @@ func (taskShowCmd) examples() []example {
 	return []example{{"See how a task has ended:", "pmsapp task show scrub-17"}}
 }
 
-func (cmd taskShowCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		t, err := c.Task(e.ctx, cmd.ID, api.TaskQuery{})
-		if err != nil {
-			return err
-		}
+func (cmd taskShowCmd) Run(e *env, c *api.Client) error {
+	t, err := c.Task(e.ctx, cmd.ID, api.TaskQuery{})
+	if err != nil {
+		return err
+	}
 
-		return e.show(t, func(w io.Writer) { showTasks(w, []api.Task{t}) })
-	})
+	return e.show(t, func(w io.Writer) { showTasks(w, []api.Task{t}) })
 }
 
 type taskWaitCmd struct {

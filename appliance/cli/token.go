@@ -23,19 +23,17 @@ func (tokenListCmd) examples() []example {
 	return []example{{"List the tokens:", "pmsapp token list"}}
 }
 
-func (tokenListCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		all, err := c.Tokens(e.ctx)
-		if err != nil {
-			return err
+func (tokenListCmd) Run(e *env, c *api.Client) error {
+	all, err := c.Tokens(e.ctx)
+	if err != nil {
+		return err
+	}
+	return e.show(all, func(w io.Writer) {
+		row(w, "TOKEN", "ROLE", "NAMES", "MADE", "EXPIRES", "MADE BY", "QUOTA", "HOSTS")
+		for _, t := range all {
+			row(w, t.Name, t.Role, namesOf(t.Prefix), t.Made.Local().Format(time.DateTime), expiryOf(t),
+				t.MadeBy, quotaOf(t), hostsOfToken(t))
 		}
-		return e.show(all, func(w io.Writer) {
-			row(w, "TOKEN", "ROLE", "NAMES", "MADE", "EXPIRES", "MADE BY", "QUOTA", "HOSTS")
-			for _, t := range all {
-				row(w, t.Name, t.Role, namesOf(t.Prefix), t.Made.Local().Format(time.DateTime), expiryOf(t),
-					t.MadeBy, quotaOf(t), hostsOfToken(t))
-			}
-		})
 	})
 }
 
@@ -68,22 +66,20 @@ func (tokenAddCmd) Help() string {
 		"expire according to the clocks of a majority of the nodes."
 }
 
-func (cmd tokenAddCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		t, err := c.AddToken(e.ctx, api.NewAccess{Name: cmd.Name, Role: cmd.Role, Prefix: cmd.Prefix,
-			Valid: int64(cmd.Days) * 24 * 60 * 60, Quota: int64(cmd.Quota), Hosts: api.HostList(cmd.Host)})
-		if err != nil {
-			return err
+func (cmd tokenAddCmd) Run(e *env, c *api.Client) error {
+	t, err := c.AddToken(e.ctx, api.NewAccess{Name: cmd.Name, Role: cmd.Role, Prefix: cmd.Prefix,
+		Valid: int64(cmd.Days) * 24 * 60 * 60, Quota: int64(cmd.Quota), Hosts: api.HostList(cmd.Host)})
+	if err != nil {
+		return err
+	}
+	if cmd.Out != "" {
+		if err := ownfile.Replace(cmd.Out, []byte(t.Token+"\n")); err != nil {
+			return fmt.Errorf("%w: the token was made but not saved, so nobody can use it; pmsapp token remove "+
+				"%s deletes it", err, cmd.Name)
 		}
-		if cmd.Out != "" {
-			if err := ownfile.Replace(cmd.Out, []byte(t.Token+"\n")); err != nil {
-				return fmt.Errorf("%w: the token was made but not saved, so nobody can use it; pmsapp token remove "+
-					"%s deletes it", err, cmd.Name)
-			}
-			return e.show(t.Access, func(w io.Writer) { fmt.Fprintf(w, "The token is in %s.\n", cmd.Out) })
-		}
-		return e.show(t, func(w io.Writer) { fmt.Fprintln(w, t.Token) })
-	})
+		return e.show(t.Access, func(w io.Writer) { fmt.Fprintf(w, "The token is in %s.\n", cmd.Out) })
+	}
+	return e.show(t, func(w io.Writer) { fmt.Fprintln(w, t.Token) })
 }
 
 type tokenRemoveCmd struct {
@@ -94,11 +90,9 @@ func (tokenRemoveCmd) examples() []example {
 	return []example{{"Revoke a token:", "pmsapp token remove prometheus"}}
 }
 
-func (cmd tokenRemoveCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		if err := c.RemoveToken(e.ctx, cmd.Name); err != nil {
-			return err
-		}
-		return e.done("The token %s has ended.", cmd.Name)
-	})
+func (cmd tokenRemoveCmd) Run(e *env, c *api.Client) error {
+	if err := c.RemoveToken(e.ctx, cmd.Name); err != nil {
+		return err
+	}
+	return e.done("The token %s has ended.", cmd.Name)
 }

@@ -27,14 +27,12 @@ func (tuneShowCmd) examples() []example {
 	return []example{{"See the timeouts:", "pmsapp tune show"}}
 }
 
-func (tuneShowCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		t, err := c.Tunables(e.ctx)
-		if err != nil {
-			return err
-		}
-		return e.tunables(t)
-	})
+func (tuneShowCmd) Run(e *env, c *api.Client) error {
+	t, err := c.Tunables(e.ctx)
+	if err != nil {
+		return err
+	}
+	return e.tunables(t)
 }
 
 // tunedHost is the flag of the commands that can change timeouts for a single host.

@@ -17,14 +17,12 @@ func (tuneForecastCmd) examples() []example {
 	return []example{{"See the longest I/O pause of a failover:", "pmsapp tune forecast"}}
 }
 
-func (cmd tuneForecastCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		f, err := c.Forecast(e.ctx, cmd.Profile)
-		if err != nil {
-			return err
-		}
-		return e.show(f, func(w io.Writer) { printForecast(w, f) })
-	})
+func (cmd tuneForecastCmd) Run(e *env, c *api.Client) error {
+	f, err := c.Forecast(e.ctx, cmd.Profile)
+	if err != nil {
+		return err
+	}
+	return e.show(f, func(w io.Writer) { printForecast(w, f) })
 }
 
 func printForecast(w io.Writer, f api.Forecast) {

@@ -25,18 +25,16 @@ func (userListCmd) examples() []example {
 	return []example{{"List the users:", "pmsapp user list"}}
 }
 
-func (userListCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		all, err := c.Users(e.ctx)
-		if err != nil {
-			return err
+func (userListCmd) Run(e *env, c *api.Client) error {
+	all, err := c.Users(e.ctx)
+	if err != nil {
+		return err
+	}
+	return e.show(all, func(w io.Writer) {
+		row(w, "USER", "ROLE", "NAMES")
+		for _, u := range all {
+			row(w, u.Name, u.Role, namesOf(u.Prefix))
 		}
-		return e.show(all, func(w io.Writer) {
-			row(w, "USER", "ROLE", "NAMES")
-			for _, u := range all {
-				row(w, u.Name, u.Role, namesOf(u.Prefix))
-			}
-		})
 	})
 }
 

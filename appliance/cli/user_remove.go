@@ -19,17 +19,15 @@ func (userRemoveCmd) examples() []example {
 	return []example{{"Remove a user:", "pmsapp user remove anna"}}
 }
 
-func (cmd userRemoveCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		if err := cmd.askAboutLast(e, c); err != nil {
-			return err
-		}
-		out, err := cmd.remove(e, c)
-		if err != nil {
-			return err
-		}
-		return e.show(out, func(w io.Writer) { printRemovedUser(w, cmd.Name, out) })
-	})
+func (cmd userRemoveCmd) Run(e *env, c *api.Client) error {
+	if err := cmd.askAboutLast(e, c); err != nil {
+		return err
+	}
+	out, err := cmd.remove(e, c)
+	if err != nil {
+		return err
+	}
+	return e.show(out, func(w io.Writer) { printRemovedUser(w, cmd.Name, out) })
 }
 
 func (cmd userRemoveCmd) remove(e *env, c *api.Client) (api.RemovedUser, error) {

@@ -24,20 +24,18 @@ func (userRulesCmd) Help() string {
 		"schedules and backups need. Nor can they bring a volume into schedules that would then exceed it."
 }
 
-func (cmd userRulesCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		var rules api.Rules
-		var err error
-		if cmd.DeleteForGood == "" && cmd.LockDays == nil {
-			rules, err = c.Rules(e.ctx)
-		} else {
-			rules, err = c.SetRules(e.ctx, api.SetRules{DeleteForGood: cmd.DeleteForGood, LockDays: cmd.LockDays})
-		}
-		if err != nil {
-			return err
-		}
-		return e.show(rules, func(w io.Writer) { printRules(w, rules) })
-	})
+func (cmd userRulesCmd) Run(e *env, c *api.Client) error {
+	var rules api.Rules
+	var err error
+	if cmd.DeleteForGood == "" && cmd.LockDays == nil {
+		rules, err = c.Rules(e.ctx)
+	} else {
+		rules, err = c.SetRules(e.ctx, api.SetRules{DeleteForGood: cmd.DeleteForGood, LockDays: cmd.LockDays})
+	}
+	if err != nil {
+		return err
+	}
+	return e.show(rules, func(w io.Writer) { printRules(w, rules) })
 }
 
 func printRules(w io.Writer, r api.Rules) {

@@ -22,14 +22,12 @@ func (userSetCmd) Help() string {
 	return "The user keeps the password, the second factor and all sessions, which have the new role at once."
 }
 
-func (cmd userSetCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		role := api.NewRole{Role: cmd.Role, Prefix: cmd.Prefix, KeepTokens: cmd.KeepTokens}
-		u, err := c.SetRole(e.ctx, cmd.Name, role)
-		if err != nil {
-			return err
-		}
+func (cmd userSetCmd) Run(e *env, c *api.Client) error {
+	role := api.NewRole{Role: cmd.Role, Prefix: cmd.Prefix, KeepTokens: cmd.KeepTokens}
+	u, err := c.SetRole(e.ctx, cmd.Name, role)
+	if err != nil {
+		return err
+	}
 
-		return e.show(u, func(w io.Writer) { fmt.Fprintf(w, "%s has the role %s now.\n", u.Name, u.Role) })
-	})
+	return e.show(u, func(w io.Writer) { fmt.Fprintf(w, "%s has the role %s now.\n", u.Name, u.Role) })
 }

@@ -46,32 +46,30 @@ func (volumeListCmd) examples() []example {
 	}
 }
 
-func (cmd volumeListCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		if cmd.Trash {
-			t, err := c.Trash(e.ctx)
-			if err != nil {
-				return err
-			}
-			name := func(t api.Trashed) string { return t.Name }
-			t = api.PageOf(api.Page{Prefix: cmd.Prefix}, t, name, name)
-			return e.show(t, func(w io.Writer) { trashTable(w, t) })
-		}
-		if cmd.Prefix != "" {
-			list, err := c.Volumes(e.ctx, api.Page{Prefix: cmd.Prefix})
-			if err != nil {
-				return err
-			}
-			defer noteAlerts(e, list, alertsOfVolume)
-			return e.show(list, func(w io.Writer) { volumeTable(w, list) })
-		}
-		s, err := e.lastKnownStatus(c)
+func (cmd volumeListCmd) Run(e *env, c *api.Client) error {
+	if cmd.Trash {
+		t, err := c.Trash(e.ctx)
 		if err != nil {
 			return err
 		}
-		defer noteAlerts(e, s.Volumes, alertsOfVolume)
-		return e.show(s.Volumes, func(w io.Writer) { volumeTable(w, s.Volumes) })
-	})
+		name := func(t api.Trashed) string { return t.Name }
+		t = api.PageOf(api.Page{Prefix: cmd.Prefix}, t, name, name)
+		return e.show(t, func(w io.Writer) { trashTable(w, t) })
+	}
+	if cmd.Prefix != "" {
+		list, err := c.Volumes(e.ctx, api.Page{Prefix: cmd.Prefix})
+		if err != nil {
+			return err
+		}
+		defer noteAlerts(e, list, alertsOfVolume)
+		return e.show(list, func(w io.Writer) { volumeTable(w, list) })
+	}
+	s, err := e.lastKnownStatus(c)
+	if err != nil {
+		return err
+	}
+	defer noteAlerts(e, s.Volumes, alertsOfVolume)
+	return e.show(s.Volumes, func(w io.Writer) { volumeTable(w, s.Volumes) })
 }
 
 func volumeTable(w io.Writer, volumes []api.Volume) {
@@ -151,19 +149,17 @@ func (volumeShowCmd) Help() string {
 		"can release a reservation and unregister its key, but cannot register, reserve or preempt."
 }
 
-func (cmd volumeShowCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		v, err := findVolume(e, c, cmd.Volume)
-		if err != nil {
-			return err
+func (cmd volumeShowCmd) Run(e *env, c *api.Client) error {
+	v, err := findVolume(e, c, cmd.Volume)
+	if err != nil {
+		return err
+	}
+	if v.LUN != nil && v.Use != "" && !e.JSON { // fetch the sessions, to show which nodes relay them
+		if with, err := c.VolumeWithSessions(e.ctx, v.Name); err == nil {
+			v.Sessions = with.Sessions
 		}
-		if v.LUN != nil && v.Use != "" && !e.JSON { // fetch the sessions, to show which nodes relay them
-			if with, err := c.VolumeWithSessions(e.ctx, v.Name); err == nil {
-				v.Sessions = with.Sessions
-			}
-		}
-		return e.show(v, func(w io.Writer) { showVolume(w, v, roomsForRelays(e.ctx, c, v)) })
-	})
+	}
+	return e.show(v, func(w io.Writer) { showVolume(w, v, roomsForRelays(e.ctx, c, v)) })
 }
 
 func showVolume(w io.Writer, v api.Volume, rooms map[string]string) {

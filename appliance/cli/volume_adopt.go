@@ -33,17 +33,15 @@ func (cmd volumeAdoptCmd) Validate() error {
 		humanize.Word(cmp.Or(cmd.Name, "NAME")), humanize.Word(cmd.ID))
 }
 
-func (cmd volumeAdoptCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		v, err := c.AdoptVolume(e.ctx, cmd.ID, api.Adopt{Name: cmd.Name, Logical: *cmp.Or(cmd.Block, new(0)),
-			Durability: cmd.Durability})
-		if err != nil {
-			return err
-		}
-		return e.show(v, func(w io.Writer) {
-			fmt.Fprintf(w, "%s is known again, with %s and %s. If other nodes may have more of it, repeat this when "+
-				"they are there. pmsapp volume force %s lists its replicas, and names the one that it goes on with.\n",
-				v.Name, humanize.Size(v.Size), plural(len(v.Replicas), "replica"), v.Name)
-		})
+func (cmd volumeAdoptCmd) Run(e *env, c *api.Client) error {
+	v, err := c.AdoptVolume(e.ctx, cmd.ID, api.Adopt{Name: cmd.Name, Logical: *cmp.Or(cmd.Block, new(0)),
+		Durability: cmd.Durability})
+	if err != nil {
+		return err
+	}
+	return e.show(v, func(w io.Writer) {
+		fmt.Fprintf(w, "%s is known again, with %s and %s. If other nodes may have more of it, repeat this when "+
+			"they are there. pmsapp volume force %s lists its replicas, and names the one that it goes on with.\n",
+			v.Name, humanize.Size(v.Size), plural(len(v.Replicas), "replica"), v.Name)
 	})
 }

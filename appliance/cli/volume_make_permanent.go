@@ -16,14 +16,12 @@ func (volumeKeepCmd) examples() []example {
 	return []example{{"Let a scratch volume go to the trash when it is deleted:", "pmsapp volume make-permanent vm1"}}
 }
 
-func (cmd volumeKeepCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		v, err := c.KeepVolume(e.ctx, cmd.Volume)
-		if err != nil {
-			return err
-		}
-		return e.show(v, func(w io.Writer) { fmt.Fprintf(w, "%s goes to the trash when it is deleted.\n", v.Name) })
-	})
+func (cmd volumeKeepCmd) Run(e *env, c *api.Client) error {
+	v, err := c.KeepVolume(e.ctx, cmd.Volume)
+	if err != nil {
+		return err
+	}
+	return e.show(v, func(w io.Writer) { fmt.Fprintf(w, "%s goes to the trash when it is deleted.\n", v.Name) })
 }
 
 // scratch looks up a volume or a share, and reports whether its deletion bypasses the trash. Two kinds of volumes

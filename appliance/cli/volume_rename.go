@@ -22,19 +22,17 @@ func (volumeRenameCmd) Help() string {
 		"appears. Even so, renaming does not need the right to delete permanently."
 }
 
-func (cmd volumeRenameCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		v, err := c.RenameVolume(e.ctx, cmd.Volume, api.Rename{Name: cmd.Name})
-		if err != nil {
-			return err
+func (cmd volumeRenameCmd) Run(e *env, c *api.Client) error {
+	v, err := c.RenameVolume(e.ctx, cmd.Volume, api.Rename{Name: cmd.Name})
+	if err != nil {
+		return err
+	}
+	return e.show(v, func(w io.Writer) {
+		fmt.Fprintf(w, "%s is %s now.\n", cmd.Volume, v.Name)
+		if v.Hint != "" {
+			fmt.Fprintln(w, v.Hint)
 		}
-		return e.show(v, func(w io.Writer) {
-			fmt.Fprintf(w, "%s is %s now.\n", cmd.Volume, v.Name)
-			if v.Hint != "" {
-				fmt.Fprintln(w, v.Hint)
-			}
-			fmt.Fprint(w, effectLines(v.Effects))
-		})
+		fmt.Fprint(w, effectLines(v.Effects))
 	})
 }
 

@@ -27,18 +27,16 @@ func (replicaAddCmd) examples() []example {
 	return []example{{"Give a volume one more replica:", "pmsapp volume replica add vm1"}}
 }
 
-func (cmd replicaAddCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		r := api.NewReplica{Node: cmd.Node, Pool: cmd.Pool, OverSubscribe: cmd.OverSubscribe}
-		if r.Node == "" {
-			v, err := findVolume(e, c, cmd.Volume)
-			if err != nil {
-				return err
-			}
-			r.Replicas = stayingReplicas(v) + 1
+func (cmd replicaAddCmd) Run(e *env, c *api.Client) error {
+	r := api.NewReplica{Node: cmd.Node, Pool: cmd.Pool, OverSubscribe: cmd.OverSubscribe}
+	if r.Node == "" {
+		v, err := findVolume(e, c, cmd.Volume)
+		if err != nil {
+			return err
 		}
-		return e.printChangedVolume(c.AddReplica(e.ctx, cmd.Volume, r))
-	})
+		r.Replicas = stayingReplicas(v) + 1
+	}
+	return e.printChangedVolume(c.AddReplica(e.ctx, cmd.Volume, r))
 }
 
 type replicaMoveCmd struct {
@@ -67,20 +65,18 @@ func (replicaMoveCmd) Help() string {
 		"starts over unless a leader resumes it within 30 minutes."
 }
 
-func (cmd replicaMoveCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		if cmd.Cancel {
-			return cmd.cancel(e, c)
-		}
+func (cmd replicaMoveCmd) Run(e *env, c *api.Client) error {
+	if cmd.Cancel {
+		return cmd.cancel(e, c)
+	}
 
-		v, err := c.AddReplica(e.ctx, cmd.Volume, api.NewReplica{Node: cmd.To, Pool: cmd.Pool, Instead: cmd.From,
-			OverSubscribe: cmd.OverSubscribe})
-		if err == nil {
-			e.printUnmovable(c, cmd.From, cmd.Volume)
-		}
+	v, err := c.AddReplica(e.ctx, cmd.Volume, api.NewReplica{Node: cmd.To, Pool: cmd.Pool, Instead: cmd.From,
+		OverSubscribe: cmd.OverSubscribe})
+	if err == nil {
+		e.printUnmovable(c, cmd.From, cmd.Volume)
+	}
 
-		return e.printChangedVolume(v, err)
-	})
+	return e.printChangedVolume(v, err)
 }
 
 // cancel stops the move of a replica between pools, by requesting a move to the pool that already stores it.

@@ -26,31 +26,29 @@ type raised struct {
 
 // Run goes on after a volume that is refused, because a smaller one may still fit. Each call names the number of
 // replicas that it leads to, so a repeated command adds none too many.
-func (cmd replicaRaiseCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		status, err := e.lastKnownStatus(c)
+func (cmd replicaRaiseCmd) Run(e *env, c *api.Client) error {
+	status, err := e.lastKnownStatus(c)
+	if err != nil {
+		return err
+	}
+
+	result := raised{Volumes: []string{}}
+	for _, v := range status.Volumes {
+		added, err := cmd.raise(e, c, v)
+		if added {
+			result.Volumes = append(result.Volumes, v.Name)
+		}
+
+		if err != nil && !errors.Is(err, api.ErrConflict) {
+			return fmt.Errorf("%s: %w; repeat the command for the rest", v.Name, err)
+		}
 		if err != nil {
-			return err
+			result.Failed = append(result.Failed, v.Name)
+			e.note("%s: %v", v.Name, err)
 		}
+	}
 
-		result := raised{Volumes: []string{}}
-		for _, v := range status.Volumes {
-			added, err := cmd.raise(e, c, v)
-			if added {
-				result.Volumes = append(result.Volumes, v.Name)
-			}
-
-			if err != nil && !errors.Is(err, api.ErrConflict) {
-				return fmt.Errorf("%s: %w; repeat the command for the rest", v.Name, err)
-			}
-			if err != nil {
-				result.Failed = append(result.Failed, v.Name)
-				e.note("%s: %v", v.Name, err)
-			}
-		}
-
-		return cmd.report(e, result)
-	})
+	return cmd.report(e, result)
 }
 
 // raise adds the replicas that a volume lacks.

@@ -19,18 +19,16 @@ func (volumeResizeCmd) examples() []example {
 	return []example{{"Make a volume larger:", "pmsapp volume resize vm1 +10G"}}
 }
 
-func (cmd volumeResizeCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		size, err := cmd.Size.from(e, c, cmd.Volume)
-		if err != nil {
-			return err
-		}
-		v, err := c.ResizeVolume(e.ctx, cmd.Volume, api.NewSize{Size: size, OverSubscribe: cmd.OverSubscribe})
-		if err != nil {
-			return err
-		}
-		return e.show(v, func(w io.Writer) { fmt.Fprintf(w, "%s has %s.\n", v.Name, humanize.Size(v.Size)) })
-	})
+func (cmd volumeResizeCmd) Run(e *env, c *api.Client) error {
+	size, err := cmd.Size.from(e, c, cmd.Volume)
+	if err != nil {
+		return err
+	}
+	v, err := c.ResizeVolume(e.ctx, cmd.Volume, api.NewSize{Size: size, OverSubscribe: cmd.OverSubscribe})
+	if err != nil {
+		return err
+	}
+	return e.show(v, func(w io.Writer) { fmt.Fprintf(w, "%s has %s.\n", v.Name, humanize.Size(v.Size)) })
 }
 
 // from returns the new size of a volume in bytes. It asks for the present size only if the new one depends on it.

@@ -18,30 +18,28 @@ func (volumeRestoreCmd) examples() []example {
 	return []example{{"Restore a deleted volume:", "pmsapp volume restore vm1"}}
 }
 
-func (cmd volumeRestoreCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		v, err := c.RestoreVolume(e.ctx, cmd.Volume, api.Restore{As: cmd.As, OverSubscribe: cmd.OverSubscribe})
-		if err != nil {
-			return err
+func (cmd volumeRestoreCmd) Run(e *env, c *api.Client) error {
+	v, err := c.RestoreVolume(e.ctx, cmd.Volume, api.Restore{As: cmd.As, OverSubscribe: cmd.OverSubscribe})
+	if err != nil {
+		return err
+	}
+	return e.show(v, func(w io.Writer) {
+		defer fmt.Fprint(w, effectLines(v.Effects))
+		if len(v.ExportAgain) > 0 {
+			fmt.Fprintf(w, "%s is back, with its data and without its exports. These commands make them again:\n",
+				v.Name)
+			for _, command := range v.ExportAgain {
+				fmt.Fprintf(w, "  %s\n", command)
+			}
+			return
 		}
-		return e.show(v, func(w io.Writer) {
-			defer fmt.Fprint(w, effectLines(v.Effects))
-			if len(v.ExportAgain) > 0 {
-				fmt.Fprintf(w, "%s is back, with its data and without its exports. These commands make them again:\n",
-					v.Name)
-				for _, command := range v.ExportAgain {
-					fmt.Fprintf(w, "  %s\n", command)
-				}
-				return
-			}
-			if v.Share {
-				fmt.Fprintf(w, "%s is back, with its files. pmsapp share export %s --client PREFIX lets clients use "+
-					"it again.\n", v.Name, v.Name)
-				return
-			}
-			fmt.Fprintf(w, "%s is back, with its data and without its exports: no host can use it yet.\n", v.Name)
-			fmt.Fprintf(w, "pmsapp lun map %s HOST gives it to a host of pmsapp host list, pmsapp lun export %s "+
-				"--initiator IQN --address ADDRESS to any other.\n", v.Name, v.Name)
-		})
+		if v.Share {
+			fmt.Fprintf(w, "%s is back, with its files. pmsapp share export %s --client PREFIX lets clients use "+
+				"it again.\n", v.Name, v.Name)
+			return
+		}
+		fmt.Fprintf(w, "%s is back, with its data and without its exports: no host can use it yet.\n", v.Name)
+		fmt.Fprintf(w, "pmsapp lun map %s HOST gives it to a host of pmsapp host list, pmsapp lun export %s "+
+			"--initiator IQN --address ADDRESS to any other.\n", v.Name, v.Name)
 	})
 }

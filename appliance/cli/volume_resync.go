@@ -11,11 +11,9 @@ func (volumeResyncCmd) examples() []example {
 	return []example{{"Try a failed resync again now:", "pmsapp volume resync vm1"}}
 }
 
-func (cmd volumeResyncCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		if err := c.Resync(e.ctx, cmd.Volume, api.Resync{Node: cmd.Node}); err != nil {
-			return err
-		}
-		return e.done("The resync of %s begins; pmsapp volume show %s shows how far it is.", cmd.Volume, cmd.Volume)
-	})
+func (cmd volumeResyncCmd) Run(e *env, c *api.Client) error {
+	if err := c.Resync(e.ctx, cmd.Volume, api.Resync{Node: cmd.Node}); err != nil {
+		return err
+	}
+	return e.done("The resync of %s begins; pmsapp volume show %s shows how far it is.", cmd.Volume, cmd.Volume)
 }

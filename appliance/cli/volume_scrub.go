@@ -31,21 +31,19 @@ func (volumeScrubCmd) Help() string {
 		"disk-failing."
 }
 
-func (cmd volumeScrubCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		s, err := c.Scrub(e.ctx, cmd.Volume, api.NewScrub{Stop: cmd.Stop, Rate: cmd.Rate})
-		if err != nil {
-			return err
-		}
-		if cmd.Stop {
-			return e.done("%s is not scrubbed.", cmd.Volume)
-		}
-		return e.show(s, func(w io.Writer) {
-			fmt.Fprintf(w,
-				"The scrub of %s began at %s; pmsapp volume show %s shows how far it is and what it found.\n",
-				cmd.Volume,
-				s.Began.Format(time.DateTime), cmd.Volume)
-		})
+func (cmd volumeScrubCmd) Run(e *env, c *api.Client) error {
+	s, err := c.Scrub(e.ctx, cmd.Volume, api.NewScrub{Stop: cmd.Stop, Rate: cmd.Rate})
+	if err != nil {
+		return err
+	}
+	if cmd.Stop {
+		return e.done("%s is not scrubbed.", cmd.Volume)
+	}
+	return e.show(s, func(w io.Writer) {
+		fmt.Fprintf(w,
+			"The scrub of %s began at %s; pmsapp volume show %s shows how far it is and what it found.\n",
+			cmd.Volume,
+			s.Began.Format(time.DateTime), cmd.Volume)
 	})
 }
 

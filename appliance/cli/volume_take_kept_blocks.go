@@ -27,26 +27,24 @@ func (volumeTakeKeptBlocksCmd) Help() string {
 		"rename it."
 }
 
-func (cmd volumeTakeKeptBlocksCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		effect := "the unreadable blocks of " + cmd.Name + " get versions that may lack later writes"
-		if err := e.confirmIrreversible(effect, "Take them?", nil); err != nil {
-			return err
+func (cmd volumeTakeKeptBlocksCmd) Run(e *env, c *api.Client) error {
+	effect := "the unreadable blocks of " + cmd.Name + " get versions that may lack later writes"
+	if err := e.confirmIrreversible(effect, "Take them?", nil); err != nil {
+		return err
+	}
+
+	taken, err := c.TakeKeptBlocks(e.ctx, cmd.Name)
+	if err != nil {
+		return err
+	}
+
+	return e.show(taken, func(w io.Writer) {
+		if taken.Bytes == 0 {
+			fmt.Fprintf(w, "%s has no unreadable block of which a version is kept.\n", cmd.Name)
+			return
 		}
 
-		taken, err := c.TakeKeptBlocks(e.ctx, cmd.Name)
-		if err != nil {
-			return err
-		}
-
-		return e.show(taken, func(w io.Writer) {
-			if taken.Bytes == 0 {
-				fmt.Fprintf(w, "%s has no unreadable block of which a version is kept.\n", cmd.Name)
-				return
-			}
-
-			fmt.Fprintf(w, "%s of %s can be read again. Check the files that have this data.\n",
-				humanize.ExactSize(taken.Bytes), cmd.Name)
-		})
+		fmt.Fprintf(w, "%s of %s can be read again. Check the files that have this data.\n",
+			humanize.ExactSize(taken.Bytes), cmd.Name)
 	})
 }

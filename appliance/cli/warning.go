@@ -38,29 +38,27 @@ func (warningAcknowledgeCmd) Help() string {
 		"After you acknowledge the warning data-unreadable, it returns if more data becomes unreadable."
 }
 
-func (cmd warningAcknowledgeCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		out, err := c.AcknowledgeWarning(e.ctx, cmd.Kind, api.Acknowledgement{Volume: cmd.Volume})
-		if err != nil {
-			return err
+func (cmd warningAcknowledgeCmd) Run(e *env, c *api.Client) error {
+	out, err := c.AcknowledgeWarning(e.ctx, cmd.Kind, api.Acknowledgement{Volume: cmd.Volume})
+	if err != nil {
+		return err
+	}
+
+	return e.show(out, func(w io.Writer) {
+		names := slices.Clone(out.Volumes)
+		for _, p := range out.Pools {
+			names = append(names, "pool "+p.Pool+" of "+p.Node)
 		}
 
-		return e.show(out, func(w io.Writer) {
-			names := slices.Clone(out.Volumes)
-			for _, p := range out.Pools {
-				names = append(names, "pool "+p.Pool+" of "+p.Node)
-			}
+		if out.Reductions > 0 {
+			names = append(names, plural(out.Reductions, "reduction"))
+		}
 
-			if out.Reductions > 0 {
-				names = append(names, plural(out.Reductions, "reduction"))
-			}
+		if len(names) == 0 {
+			fmt.Fprintf(w, "No such warning %s is waiting for an acknowledgement.\n", cmd.Kind)
+			return
+		}
 
-			if len(names) == 0 {
-				fmt.Fprintf(w, "No such warning %s is waiting for an acknowledgement.\n", cmd.Kind)
-				return
-			}
-
-			fmt.Fprintf(w, "The warning %s is acknowledged for %s.\n", cmd.Kind, listSome(names))
-		})
+		fmt.Fprintf(w, "The warning %s is acknowledged for %s.\n", cmd.Kind, listSome(names))
 	})
 }

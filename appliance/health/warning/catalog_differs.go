@@ -13,8 +13,7 @@ var CatalogDiffers = declare(declaration[None]{
 	Kind: "catalog-differs", Level: Critical, Delay: 1, View: "nodes", Topic: service, Cases: []Case{
 		{"A node has other settings or files than the rest.", "[Choose a catalog](RECOVERY.md#the-catalogs-differ)."}},
 	brief: func(Subject, None) Brief {
-		return NewBrief("has another catalog than the other nodes", "See what differs, and choose one.",
-			"pmsapp catalog compare")
+		return byFirstStep("has another catalog than the other nodes")
 	},
 	text: func(s Subject, _ None) string {
 		return fmt.Sprintf("the catalog of %s differs from that of other nodes; pmsapp catalog compare shows where: "+

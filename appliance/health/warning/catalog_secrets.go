@@ -65,9 +65,9 @@ var SecretMissing = declare(declaration[LostSecret]{
 	Kind: "secret-missing", Level: Warn, Delay: 15, Topic: disks, Cases: []Case{
 		{"The catalog was restored without its key.", "Set the named secret again."}},
 	brief: func(_ Subject, a LostSecret) Brief {
-		what, command := a.describe()
+		what, _ := a.describe()
 
-		return NewBrief("lacks "+what, "Set it again.", command)
+		return byFirstStep("lacks " + what)
 	},
 	text:     func(_ Subject, a LostSecret) string { return a.Text() },
 	part:     func(a LostSecret) string { return string(a.Kind) + " " + a.Name },

@@ -86,7 +86,7 @@ type CatalogUsage struct {
 // CatalogFull warns that the files of shares are filling the catalog. Its subject is the cluster.
 var CatalogFull = declare(declaration[CatalogUsage]{
 	Kind: "catalog-full", Level: Warn, Delay: 5, View: "shares", Topic: disks, Cases: []Case{
-		{"The files of all shares fill the catalog.", "Move some files to another cluster, or into archives."}},
+		{Means: "The files of all shares fill the catalog."}},
 	Worse:    "The files take 90 % of the catalog, and again at 100 %.",
 	severity: func(a CatalogUsage) int { return max(1, a.Percent/10-7) },
 	brief: func(_ Subject, a CatalogUsage) Brief {

@@ -41,9 +41,9 @@ var ConnectorLogin = declare(declaration[ConnectorHost]{
 	part: hostPart,
 	brief: func(_ Subject, a ConnectorHost) Brief {
 		if a.Detail != "" {
-			return NewBrief("lacks a privilege on "+a.Host, "Add the privilege to the role of its account there.")
+			return byFirstStep("lacks a privilege on " + a.Host)
 		}
-		return NewBrief("cannot log in to "+a.Host, "Give it the right password, on its machine.", connectorSetup)
+		return byFirstStep("cannot log in to " + a.Host)
 	},
 	text: func(s Subject, a ConnectorHost) string {
 		if a.Detail != "" {
@@ -122,8 +122,7 @@ var ConnectorUnreachable = declare(declaration[ConnectorHost]{
 		{"A vSphere host has not answered the connector for 15 minutes.", "`" + connectorTry + "` says why."}},
 	part: hostPart,
 	brief: func(_ Subject, a ConnectorHost) Brief {
-		return NewBrief("does not reach "+a.Host, "If the host runs, find the reason on the connector's machine.",
-			connectorTry)
+		return byFirstStep("does not reach " + a.Host)
 	},
 	text: func(s Subject, a ConnectorHost) string {
 		return fmt.Sprintf(
@@ -145,9 +144,9 @@ var ConnectorUnreachable = declare(declaration[ConnectorHost]{
 // ConnectorSilent warns that the reports of a connector have stopped.
 var ConnectorSilent = declare(declaration[ConnectorSilence]{
 	Kind: "connector-silent", Level: Warn, Delay: 15, Topic: service, Cases: []Case{
-		{"A connector for vSphere has not reported for 15 minutes.", "Start it, or `pmsapp connector remove NAME`."}},
+		{Means: "A connector for vSphere has not reported for 15 minutes."}},
 	brief: func(Subject, ConnectorSilence) Brief {
-		return NewBrief("has fallen silent", "Read its log, on its machine.", "journalctl -u pmsapp-vsphere -e")
+		return byFirstStep("has fallen silent")
 	},
 	text: func(s Subject, a ConnectorSilence) string {
 		return fmt.Sprintf("%s has not reported since %s, so guests may stay off after a power cut: read journalctl "+

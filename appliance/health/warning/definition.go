@@ -26,6 +26,9 @@ func declare[A any](d declaration[A]) Of[A] {
 		if d.brief != nil {
 			w.Brief = d.brief(s, args)
 		}
+		if w.Brief.Do == "" && d.steps != nil {
+			w.Brief = w.Brief.withStep(d.steps(s, args)[0])
+		}
 		if d.part != nil {
 			w.Part = d.part(args)
 		}

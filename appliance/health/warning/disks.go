@@ -14,7 +14,7 @@ import (
 // PoolUnused warns that a configured pool cannot be used. Its subject is a path in the configuration of a node.
 var PoolUnused = declare(declaration[Report]{
 	Kind: "pool-unused", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
-		{"A path in `pools` is missing, not empty, or a copy.", "Fix it or remove it; restart the node."}},
+		{Means: "A path in `pools` is missing, not empty, or a copy."}},
 	brief: func(Subject, Report) Brief {
 		return NewBrief("is configured, but cannot be used",
 			"Mount its disk, or take it out of pmsapp.toml. Then restart the node.")

@@ -68,7 +68,7 @@ func (a LockFault) describe(node string) (what, todo string) {
 // Unlocking warns that encrypted disks may stay locked at the next start. Its subject is a node.
 var Unlocking = declare(declaration[LockFault]{
 	Kind: "unlocking", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
-		{"An encrypted node or pool may stay locked at the next start.", "Run `pmsapp encryption status --check`."}},
+		{Means: "An encrypted node or pool may stay locked at the next start."}},
 	brief: func(s Subject, a LockFault) Brief {
 		what, _ := a.describe(s.Name)
 		return NewBrief(what, "Keep the recovery sheet at hand, and see what helps.", "pmsapp encryption status")

@@ -37,7 +37,7 @@ var UpgradeWaits = declare(declaration[FloorWait]{
 			summary = "waits for " + humanize.Names(a.Nodes)
 		}
 
-		return NewBrief(summary, "Install this release on all nodes, and start them.").WithSubject("the upgrade")
+		return byFirstStep(summary).WithSubject("the upgrade")
 	},
 	text:     func(_ Subject, a FloorWait) string { return a.Reason() + ": " + a.Advice() },
 	effect:   "Nodes with this release serve nothing until the catalog is upgraded.",

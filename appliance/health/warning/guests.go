@@ -54,8 +54,7 @@ var GuestNotStarting = declare(declaration[Guest]{
 	Kind: "guest-proof-failed", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
 		{"The copy of a guest has not started from its backup.", "`pmsapp-guests prove NUMBER`"}},
 	brief: func(_ Subject, a Guest) Brief {
-		return NewBrief("has not started from its backup in a test",
-			"Try it again on its host, and watch the console.", "pmsapp-guests prove", a.ID).WithSubject(a.describe())
+		return byFirstStep("has not started from its backup in a test").WithSubject(a.describe())
 	},
 	text: func(_ Subject, a Guest) string {
 		return fmt.Sprintf("a copy of %s has not started from its backup (%s): run pmsapp-guests prove %s on its "+

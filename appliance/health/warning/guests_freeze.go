@@ -8,8 +8,7 @@ var GuestNotFreezing = declare(declaration[Guest]{
 		{"A guest could not be frozen in three runs in a row, so its snapshots are only crash-consistent.",
 			"On its host, `journalctl -u pmsapp-proxmox-freeze` says why."}},
 	brief: func(_ Subject, a Guest) Brief {
-		return NewBrief("cannot be frozen, so its snapshots are only crash-consistent",
-			"Read on its host why the freeze fails.", "journalctl -u pmsapp-proxmox-freeze").WithSubject(a.describe())
+		return byFirstStep("cannot be frozen, so its snapshots are only crash-consistent").WithSubject(a.describe())
 	},
 	text: func(_ Subject, a Guest) string {
 		return fmt.Sprintf("%s could not be frozen in the last runs (%s), so its snapshots are only crash-consistent: "+

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"reflect"
 	"regexp"
 	"strings"
 	"testing"
@@ -26,6 +27,9 @@ func lists() map[string]string {
 		}
 		text := "`" + string(r.Kind) + "`" + textIf(unusual == nil, ":", " ("+strings.Join(unusual, ", ")+"):")
 		for i, c := range r.Cases {
+			if c.Todo == "" && len(r.Cases) == 1 {
+				c.Todo = stepsForManual(r.Kind.definition())
+			}
 			isSentence := strings.HasSuffix(c.Todo, " why.") || strings.Contains(c.Todo, "` shows ")
 			if strings.HasPrefix(c.Todo, "`") && !isSentence {
 				c.Todo = "Run " + c.Todo
@@ -35,6 +39,21 @@ func lists() map[string]string {
 		all[r.Topic] += item(text + " " + r.Note + textIf(r.Worse != "", " *Worse:* "+r.Worse, ""))
 	}
 	return all
+}
+
+// stepsForManual returns the steps of a kind as sentences, with placeholders for the names of the subject.
+func stepsForManual(d *definition) string {
+	example := Warning{Subject: Subject{Name: "NAME", Node: "NODE"}, Args: reflect.Zero(d.args).Interface()}
+
+	var sentences []string
+	for _, s := range d.stepsOf(example) {
+		if len(s.Commands) > 0 {
+			s.Text = strings.TrimRight(s.Text, ":.") + ": `" + strings.Join(s.Commands, "`, `") + "`."
+		}
+		sentences = append(sentences, s.Text)
+	}
+
+	return strings.Join(sentences, " ")
 }
 
 // item returns an item of a list, in lines of at most 120 columns.

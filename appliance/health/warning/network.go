@@ -31,8 +31,7 @@ var MTUBlackHole = declare(declaration[Packets]{
 		{"A link between nodes drops large packets.", "[Correct the MTU](RECOVERY.md#large-packets-are-lost)."}},
 	part: func(a Packets) string { return a.Network },
 	brief: func(_ Subject, a Packets) Brief {
-		return NewBrief("loses large packets", fmt.Sprintf("Set the MTU of its switch ports and network cards to %d.",
-			a.Lost))
+		return byFirstStep("loses large packets")
 	},
 	text: func(s Subject, a Packets) string {
 		var ways []string
@@ -177,8 +176,7 @@ var VirtualAddress = declare(declaration[AddressFault]{
 	brief: func(_ Subject, a AddressFault) Brief {
 		switch a.Cause {
 		case AddressDiffers:
-			return NewBrief("have different virtual addresses",
-				"Make virtual.portal the same in pmsapp.toml on all storage nodes.").WithSubject("the nodes")
+			return byFirstStep("have different virtual addresses").WithSubject("the nodes")
 		case AddressUnbound:
 			return NewBrief("has the virtual address, so hosts are cut off", "Let another node lead.",
 				"pmsapp hand-over").WithSubject("no node")

@@ -111,12 +111,12 @@ type ClockOffset struct {
 // Clock warns that the clock of a node is off. Its subject is a node.
 var Clock = declare(declaration[ClockOffset]{
 	Kind: "clock", Level: Warn, Delay: 5, Topic: network, Cases: []Case{
-		{"The clock of a node is more than 10 s off.", "Use NTP."}},
+		{Means: "The clock of a node is more than 10 s off."}},
 	Worse:    "The clock is more than ten minutes off.",
 	severity: func(a ClockOffset) int { return severityIf(max(a.Seconds, -a.Seconds) > 600) },
 	brief: func(s Subject, a ClockOffset) Brief {
-		return NewBrief(fmt.Sprintf("is off by %v", (time.Duration(a.Seconds)*time.Second).Abs()),
-			"Let all nodes set their clocks by NTP.", "timedatectl set-ntp true").WithSubject("the clock of " + s.Name)
+		return byFirstStep(fmt.Sprintf("is off by %v", (time.Duration(a.Seconds) * time.Second).Abs())).
+			WithSubject("the clock of " + s.Name)
 	},
 	text: func(s Subject, a ClockOffset) string {
 		how := "ahead of the others'"
@@ -175,9 +175,9 @@ var Power = declare(declaration[UPSFault]{
 	brief: func(_ Subject, a UPSFault) Brief {
 		switch a.Cause {
 		case UPSBattery:
-			return NewBrief("runs on battery", "Bring the power back.")
+			return byFirstStep("runs on battery")
 		case UPSEnding:
-			return NewBrief("is about to lose its power", "Shut the guests down now.")
+			return byFirstStep("is about to lose its power")
 		case UPSLogin:
 			return NewBrief("cannot log in to its UPS", "Set the UPS again, with the right user and password.")
 		}
@@ -214,10 +214,9 @@ type Loops struct {
 // LoopFails warns that a background loop has panicked. Its subject is a node.
 var LoopFails = declare(declaration[Loops]{
 	Kind: "loop-fails", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
-		{"Background work has hit a bug within the last hour.",
-			"Report it, with the support bundle (`pmsapp support`)."}},
+		{Means: "Background work has hit a bug within the last hour."}},
 	brief: func(Subject, Loops) Brief {
-		return NewBrief("has hit a bug in pmsApp", "Report it, with a support bundle.", "pmsapp support")
+		return byFirstStep("has hit a bug in pmsApp")
 	},
 	text: func(s Subject, a Loops) string {
 		return fmt.Sprintf("background work on %s has hit a bug in pmsApp within the last hour, and may be left "+

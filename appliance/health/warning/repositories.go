@@ -14,7 +14,7 @@ type Lock struct {
 // LockShort warns that the object locks of backups end sooner than configured. Its subject is a repository.
 var LockShort = declare(declaration[Lock]{
 	Kind: "repository-lock", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
-		{"The locks of backups end sooner than is configured.", "Let the key set retention."}},
+		{Means: "The locks of backups end sooner than is configured."}},
 	brief: func(s Subject, a Lock) Brief {
 		return NewBrief("locks its backups only until "+minute(a.Until),
 			"Allow its access key to set the retention of objects.", "pmsapp repository show", s.Name)

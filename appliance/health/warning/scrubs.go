@@ -18,9 +18,8 @@ var ScrubOverdue = declare(declaration[LateScrubs]{
 		{"The scrub of some volumes has been due for 14 days, or for `scrub.interval` if that is longer.",
 			"See [how long scrubs take](SIZING.md#scrubs)."}},
 	brief: func(_ Subject, a LateScrubs) Brief {
-		return NewBrief("are overdue, so corrupt data may go unnoticed", "Check what they wait for.",
-			"pmsapp task list").WithSubject("the scrubs of " + textIf(a.Count == 1, "one volume",
-			fmt.Sprintf("%d volumes", a.Count)))
+		return byFirstStep("are overdue, so corrupt data may go unnoticed").
+			WithSubject("the scrubs of " + textIf(a.Count == 1, "one volume", fmt.Sprintf("%d volumes", a.Count)))
 	},
 	text: func(_ Subject, a LateScrubs) string {
 		return fmt.Sprintf("the scrub of %s has been overdue since %s, so corrupt data may go unnoticed: pmsapp task "+

@@ -13,8 +13,7 @@ type ShareDate struct {
 // ShareClock warns that a share dates its files in the future. Its subject is the share's volume.
 var ShareClock = declare(declaration[ShareDate]{
 	Kind: "share-clock", Level: Warn, Delay: 5, Topic: network, Cases: []Case{
-		{"A share dates its files in the future.",
-			"Check the clocks, unexport the share, and run `pmsapp share reset-clock NAME`"}},
+		{Means: "A share dates its files in the future."}},
 	brief: func(s Subject, _ ShareDate) Brief {
 		return NewBrief("dates its files in the future", "Check the clocks, unexport the share, and reset its clock.",
 			"pmsapp share reset-clock", s.Name)

@@ -20,8 +20,7 @@ var StandbyBehind = declare(declaration[RecoveryLag]{
 			"`pmsapp standby show` at the standby"},
 		{"The first copy fails, or has stopped.", "`pmsapp standby show` at the standby"}},
 	brief: func(Subject, RecoveryLag) Brief {
-		return NewBrief("has no recent recovery point", "Check the standby, its free space, and the VPN to it.",
-			"pmsapp standby show").WithSubject("the standby site")
+		return byFirstStep("has no recent recovery point").WithSubject("the standby site")
 	},
 	text: func(_ Subject, a RecoveryLag) string {
 		return fmt.Sprintf("%s %s%s; pmsapp standby show at the standby has the details",
@@ -125,8 +124,7 @@ var SiteSuspended = declare(declaration[Suspension]{
 			return NewBrief("is demoted", "Promote the standby, or cancel the demotion.",
 				"pmsapp standby show").WithSubject("this site")
 		}
-		return NewBrief("is being promoted", "See what the promotion waits for.",
-			"pmsapp standby show").WithSubject("this site")
+		return byFirstStep("is being promoted").WithSubject("this site")
 	},
 	text: func(_ Subject, a Suspension) string {
 		switch a.Role {

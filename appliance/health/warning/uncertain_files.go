@@ -13,8 +13,7 @@ var UncertainFiles = declare(declaration[FileCount]{
 	Kind: "uncertain-files", Level: Critical, Delay: 1, Topic: service, Cases: []Case{
 		{"Files of a forced share give I/O errors.", "[Restore or accept them](RECOVERY.md#uncertain-files)."}},
 	brief: func(s Subject, _ FileCount) Brief {
-		return NewBrief("has files that give I/O errors", "List them, and restore, delete or accept them.",
-			"pmsapp share uncertain-files", s.Name)
+		return byFirstStep("has files that give I/O errors")
 	},
 	text: func(s Subject, a FileCount) string {
 		return fmt.Sprintf("%s was forced, and %d of its files may be corrupt, or have bytes of other files; "+

@@ -84,8 +84,7 @@ var SourceKeyExpiring = declare(declaration[Expiry]{
 	Worse:    "It has expired.",
 	severity: func(a Expiry) int { return severityIf(a.HasExpired) },
 	brief: func(_ Subject, a Expiry) Brief {
-		return NewBrief("has a key for updates that "+a.describeEnd(), "Give it the new key of its apt source.",
-			setSourceCommand)
+		return byFirstStep("has a key for updates that " + a.describeEnd())
 	},
 	text: func(s Subject, a Expiry) string {
 		return "the key of pmsApp's apt source on node " + s.Name + " " + a.describeEnd() +

@@ -22,7 +22,7 @@ var SeveralWriters = declare(declaration[WriteConflict]{
 	Worse:    "The writes of more than one host reach the volume.",
 	severity: func(a WriteConflict) int { return severityIf(len(a.Writers) > 1) },
 	brief: func(Subject, WriteConflict) Brief {
-		return NewBrief("is mounted by several Windows hosts", "Disconnect all but one, or form a failover cluster.")
+		return byFirstStep("is mounted by several Windows hosts")
 	},
 	text: func(s Subject, a WriteConflict) string {
 		if len(a.Writers) > 1 {

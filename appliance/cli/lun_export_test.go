@@ -35,12 +35,11 @@ func exports(t *testing.T, command string, answer api.LUN) (printed string, aske
 	return out.String(), asked
 }
 
-func TestChangeOfAnExportRepeatsWhatWasNotTyped(t *testing.T) {
+func TestChangeOfAnExportSendsOnlyWhatWasTyped(t *testing.T) {
 	for command, want := range map[string]api.NewLUN{
-		"lun export vm1 --change --paths redirect": {Initiators: []string{"iqn.2026-01.test:pve1",
-			"iqn.2026-01.test:pve2"}, CHAPUser: "u", Paths: "redirect"},
+		"lun export vm1 --change --paths redirect": {Paths: "redirect"},
 		"lun export vm1 --change --paths=virtual --initiator iqn.2026-01.test:new": {
-			Initiators: []string{"iqn.2026-01.test:new"}, CHAPUser: "u", Paths: "virtual"},
+			Initiators: []string{"iqn.2026-01.test:new"}, Paths: "virtual"},
 		"lun export vm1 --change --everybody --no-chap --paths nodes": {Paths: "nodes"},
 		"lun export plain --change --paths nodes":                     {Paths: "nodes"}, // it is not exported yet
 	} {

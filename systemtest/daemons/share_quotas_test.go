@@ -151,7 +151,7 @@ func TestQuotaStopsOnlyItsUserAndTheAdminIsTold(t *testing.T) {
 	s.Run("share mkdir office scans --mode 777")
 	s.Run("share quota office 8M --user 1001")
 
-	s.Refuses("exists", "share mkdir office anna --owner 1001")
+	s.Refuses("already", "share mkdir office anna --owner 1001")
 	s.Refuses("id -u", "share quota office 1G --user anna")
 	s.Refuses("no limit", "share quota office 20")
 
@@ -223,12 +223,14 @@ func TestQuotaFollowsRollbacksClonesAndRestores(t *testing.T) {
 
 	s, anna := newOfficeShare(t, 1)
 	nas := t.TempDir()
-	passphrase := filepath.Join(t.TempDir(), "passphrase")
-	s.Must(os.WriteFile(passphrase, []byte("a passphrase for the office"), 0o600))
+	added, err := s.Client().AddRepository(s.Ctx, api.NewRepository{Name: "nas", Address: nas})
+	s.Must(err)
 
-	s.Run("repository add nas", nas, "--passphrase-file", passphrase)
+	passphrase := filepath.Join(t.TempDir(), "passphrase")
+	s.Must(os.WriteFile(passphrase, []byte(added.Sheet.Passphrase), 0o600))
+
 	s.Run("snapshot create office --name monday")
-	s.Run("backup create office --name monday")
+	s.Run("backup create office --name nightly")
 	anna.expectRoom("beside a snapshot", annasQuota/2)
 
 	expectHalfUsedIn := func(s *testsite.Site, share string) {
@@ -240,11 +242,11 @@ func TestQuotaFollowsRollbacksClonesAndRestores(t *testing.T) {
 	s.Run("clone create office monday clone")
 	expectHalfUsedIn(s, "clone")
 
-	s.Run("backup restore office monday --as copy")
+	s.Run("backup restore office nightly --as copy")
 	expectHalfUsedIn(s, "copy")
 
 	s.Run("snapshot restore office monday --path anna/half --to anna/from-snapshot")
-	s.Run("backup restore office monday --path anna/half --to anna/from-backup")
+	s.Run("backup restore office nightly --path anna/half --to anna/from-backup")
 	share, err := s.Client().Share(s.Ctx, "office")
 	want := []api.UserUsage{{UID: annaUID, Used: 2 * annasQuota, Limit: annasQuota, Near: true}}
 	if err != nil || !slices.Equal(share.Users, want) {
@@ -260,6 +262,6 @@ func TestQuotaFollowsRollbacksClonesAndRestores(t *testing.T) {
 	s.Must(s.Kill(0))
 	other := testsite.New(t, testsite.Options{Nodes: 1, NFS: true, Admin: testsite.OnHost()})
 	other.Run("repository add nas", nas, "--passphrase-file", passphrase)
-	other.Run("backup restore office monday --former-cluster-off")
+	other.Run("backup restore office nightly --former-cluster-off")
 	expectHalfUsedIn(other, "office")
 }

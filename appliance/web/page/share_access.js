@@ -68,7 +68,7 @@ const allow = s => form({
     { name: 'read_only', label: 'Read-only', type: 'check' },
     { name: 'insecure', label: 'Allow ports of 1024 and above', type: 'check', hint: "macOS' Finder needs that. Any user of a client can then claim to be another." }],
   send: (/** @type {Values} */ { insecure, ...f }) => ({ path: path('shares', s.name, 'rules'), body: { ...f, secure: !insecure } }),
-  cli: (/** @type {Values} */ f) => `pmsapp share export ${shell(s.name)}${f.clients.map((/** @type {string} */ c) => ` --client ${shell(c)}`).join('')} --squash ${f.squash}${f.read_only ? ' --read-only' : ''}${f.insecure ? ' --insecure' : ''}`,
+  cli: (/** @type {Values} */ f) => `pmsapp share export ${shell(s.name)}${f.clients.map((/** @type {string} */ c) => ` --client ${shell(c)}`).join('')} --squash ${f.squash}${f.read_only ? ' --read-only' : ''}${f.insecure ? ' --insecure' : ' --secure'}`,
 })
 
 /** @type {(l: ShareLock) => string} */

@@ -61,9 +61,7 @@ func TestWhatIf(t *testing.T) {
 	c.awaitAndLogIn("one to have two copies", func(s api.Status) bool {
 		return isHealthy(s) && s.Safety.Level == "good"
 	})
-	if out := c.Run("pool", "remove", "node2", pool); !strings.Contains(out, "They stay where they are") {
-		t.Errorf("%s", out)
-	}
+	c.Refuses("They stay where they are", "pool remove node2", pool, "--accept=cuts-host")
 	if s = c.awaitAndLogIn("both copies to be there", isHealthy); !slices.ContainsFunc(s.Warnings, func(w string) bool {
 		return strings.Contains(w, "no other node has space for those of both and one")
 	}) {

@@ -118,6 +118,7 @@ func TestKeptIsNamedByID(t *testing.T) {
 	st.Volumes = map[ids.Volume]catalog.Volume{}
 	text := func(f health.Facts, want string) {
 		t.Helper()
+		f.State = st
 		if got := removalHint(st, f, m); !strings.Contains(got, want) {
 			t.Errorf("%q, not %q", got, want)
 		}

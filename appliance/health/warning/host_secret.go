@@ -31,4 +31,5 @@ var HostSecret = declare(declaration[OutdatedHosts]{
 	},
 	effect:   "Guests on that host have lost their disks, or lose them at the next failover.",
 	resolved: "no host uses a former or wrong CHAP secret",
+	buttons:  func(Subject, OutdatedHosts) []Button { return []Button{viewButton("Show the hosts", "hosts")} },
 })

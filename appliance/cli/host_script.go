@@ -11,7 +11,7 @@ import (
 
 type hostScriptCmd struct {
 	Volume   string `arg:"" help:"The name of the volume or the share."`
-	For      string `required:"" enum:"esxi,xcp-ng,hyper-v,proxmox,linux,libvirt,qemu" help:"The kind of host: ${enum}." placeholder:"KIND"`
+	For      string `required:"" enum:"esxi,xcp-ng,hyper-v,proxmox,linux,libvirt,samba,qemu" help:"The kind of host: ${enum}." placeholder:"KIND"`
 	Host     string `help:"One of the hosts or initiators that may use the volume; needed only if their settings or timeouts differ." placeholder:"HOST"`
 	Snapshot string `help:"Connect to this exported snapshot, and not to the volume itself." placeholder:"NAME"`
 }

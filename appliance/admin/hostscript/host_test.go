@@ -27,13 +27,15 @@ const (
 	target = "iqn.2026-11.app.pmsapp:vm1"
 	scsiID = "33001020304050607"
 	serial = "0001020304050607"
+
+	initiator = "iqn.1991-05.com.microsoft:hv1"
 )
 
 // lun returns a LUN with one path, after some changes.
 func lun(changes ...func(*LUN)) Storage {
 	l := &LUN{Target: target, Number: 1, Portals: []netip.AddrPort{netip.MustParseAddrPort("192.0.2.10:3260")},
 		Serial: serial, NAA: []byte{0x30, 1, 2, 3, 4, 5, 6, 7}, Block: 512,
-		Initiators: []string{"iqn.1991-05.com.microsoft:hv1"}}
+		Initiators: []string{initiator}, SoleInitiator: initiator}
 	for _, change := range changes {
 		change(l)
 	}
@@ -116,6 +118,9 @@ func newHost(t *testing.T, kind string) *host {
 		}
 		must(t, os.Symlink(program(t, real), h.path("bin/"+name)))
 	}
+	if kind == "samba" {
+		h.becomeDebianGuest()
+	}
 	return h
 }
 
@@ -132,7 +137,8 @@ func (h *host) read(name string) string {
 }
 
 // absolutePath matches the first folder of each absolute path.
-var absolutePath = regexp.MustCompile(`(?m)(?:^|[ =<>"'])(/(?:etc|usr|mnt|var|s?bin|proc|sys|dev|vmfs|run|tmp|opt))/\w*`)
+var absolutePath = regexp.MustCompile(
+	`(?m)(?:^|[ =<>"'])(/(?:etc|usr|mnt|srv|var|s?bin|proc|sys|dev|vmfs|run|tmp|opt))/\w*`)
 
 // setUp runs the host's script for a storage, with all its paths moved below the host's root.
 func (h *host) setUp(s Storage) (output string, err error) {

@@ -44,6 +44,8 @@ func kinds() []kind {
 		{name: "libvirt", title: "libvirt", manual: "HOSTS#libvirt-and-ovirt", language: sh,
 			where: "as root on each host", lun: "libvirt_lun.sh", share: "libvirt_share.sh", unusable: needsPortmap,
 			isHypervisor: true, initiator: hosttimers.OpenISCSI},
+		{name: "samba", title: "Samba", manual: "OFFICE", language: sh, where: "as root in a new guest with Debian 13",
+			lun: "samba_lun.sh", unusable: unusableForSamba, initiator: hosttimers.OpenISCSI},
 		{name: "qemu", title: "QEMU", manual: "HOSTS#qemu-and-qemu-img", unusable: unusableForQEMU, isHypervisor: true},
 	}
 }

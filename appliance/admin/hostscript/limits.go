@@ -103,6 +103,22 @@ func unusableForProxmox(s Storage) string {
 	return needsPortmap(s)
 }
 
+// unusableForSamba demands a volume for one guest alone. XFS does not notice a second mount, and a reservation would
+// lock a restarted guest out.
+func unusableForSamba(s Storage) string {
+	switch {
+	case s.Share != nil:
+		return "a share cannot store Windows' ACLs: give the file server a LUN"
+	case s.LUN.ReadOnly || s.LUN.Snapshot:
+		return "a file server has to write to its volume: export a clone instead, or let the guest write"
+	case s.LUN.SoleInitiator == "":
+		return "a second machine that mounts the volume would destroy its files, so it must admit exactly one " +
+			"initiator, that of the guest: 'pmsapp lun list' shows who may use it"
+	}
+
+	return ""
+}
+
 func unusableForQEMU(s Storage) string {
 	if s.LUN != nil && s.LUN.needsMultipath() {
 		return "QEMU's own iSCSI client has only one path, and this LUN is for hosts with multipath: use the script " +

@@ -11,8 +11,8 @@ func TestLimits(t *testing.T) {
 		change(s.Share)
 		return s
 	}
-	const all = "esxi xcp-ng hyper-v proxmox linux libvirt qemu"
-	const allButProxmox = "esxi xcp-ng hyper-v linux libvirt qemu"
+	const all = "esxi xcp-ng hyper-v proxmox linux libvirt samba qemu"
+	const allButProxmox = "esxi xcp-ng hyper-v linux libvirt samba qemu"
 
 	// With one path, XCP-ng and Proxmox are always warned that their other arrays get the unlimited wait.
 	for name, c := range map[string]struct {
@@ -25,14 +25,17 @@ func TestLimits(t *testing.T) {
 		"CHAP":        {lun(withCHAP), "proxmox", "xcp-ng"},
 		"long secret": {lun(withCHAP, func(l *LUN) { l.LongSecret = true }), "hyper-v proxmox", "xcp-ng"},
 		"line break":  {lun(func(l *LUN) { l.CHAPUser = "a\nb" }), all, ""},
-		"read-only":   {lun(func(l *LUN) { l.ReadOnly = true }), "xcp-ng", "proxmox"},
+		"read-only":   {lun(func(l *LUN) { l.ReadOnly = true }), "xcp-ng samba", "proxmox"},
 		"4096":        {lun(func(l *LUN) { l.Block = 4096 }), "", "esxi xcp-ng proxmox"},
-		"a share":     {share(), "hyper-v", ""},
-		"squashed": {shareWith(func(s *Share) { s.RootWrites = false }), "hyper-v",
+		"a share":     {share(), "hyper-v samba", ""},
+		"squashed": {shareWith(func(s *Share) { s.RootWrites = false }), "hyper-v samba",
 			"esxi xcp-ng proxmox libvirt qemu"},
-		"other port": {shareWith(func(s *Share) { s.Server.Port = 12049 }), "xcp-ng hyper-v", ""},
-		"no portmap": {shareWith(func(s *Share) { s.Server.Portmap = false }), "esxi xcp-ng hyper-v proxmox libvirt",
-			""},
+		"other port": {shareWith(func(s *Share) { s.Server.Port = 12049 }), "xcp-ng hyper-v samba", ""},
+		"no portmap": {shareWith(func(s *Share) { s.Server.Portmap = false }),
+			"esxi xcp-ng hyper-v proxmox libvirt samba", ""},
+
+		"several initiators": {lun(func(l *LUN) { l.SoleInitiator = "" }), "samba", "xcp-ng proxmox"},
+		"a snapshot":         {lun(func(l *LUN) { l.Snapshot = true }), "samba", "xcp-ng proxmox"},
 	} {
 		var unusable, warned []string
 		for _, s := range All(c.s) {

@@ -45,7 +45,7 @@ func TestShellcheck(t *testing.T) {
 	cmd := exec.Command(program(t, "shellcheck"), append([]string{"--shell=sh", "--exclude=SC2016,SC1112"},
 		files...)...)
 	cmd.Dir = h.root
-	if out, err := cmd.CombinedOutput(); err != nil || len(seen) != 5 {
+	if out, err := cmd.CombinedOutput(); err != nil || len(seen) != 6 {
 		t.Errorf("%d kinds, %v:\n%s", len(seen), err, out)
 	}
 }

@@ -38,6 +38,8 @@ type LUN struct {
 	LongSecret bool
 
 	Initiators []string // the names with which the host may log in; empty: any
+	// SoleInitiator is the name of the only initiator that may use the volume. It is empty if there can be several.
+	SoleInitiator string
 	// SeveralWriters says that the host may write to the volume, and that another host may, too.
 	SeveralWriters bool
 	ReadOnly       bool

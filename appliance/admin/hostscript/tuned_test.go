@@ -70,7 +70,8 @@ func TestUntunedScriptLeavesTheLoginTimeoutAlone(t *testing.T) {
 		h := newHost(t, kind)
 		h.mustSetUp(s)
 
-		did := h.read("calls") + h.read("etc/iscsi/iscsid.conf")
+		// The path of the host has the name of this test.
+		did := strings.ReplaceAll(h.read("calls"), h.root, "") + h.read("etc/iscsi/iscsid.conf")
 		for _, timer := range []string{"LoginTimeout", "login_timeout", "noop_out"} {
 			if strings.Contains(did, timer) {
 				t.Errorf("%s: got a change of %s, want none", kind, timer)

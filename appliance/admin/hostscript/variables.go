@@ -41,6 +41,7 @@ func variables(s Storage, initiator hosttimers.Initiator) []variable {
 		{"CHAP_USER", l.CHAPUser},
 		{"MUTUAL_USER", l.MutualUser},
 		{"INITIATORS", strings.Join(l.Initiators, " ")},
+		{"SOLE_INITIATOR", l.SoleInitiator},
 		{"SEVERAL_WRITERS", yesNo(l.SeveralWriters)},
 		{"AT_BOOT", yesNo(!l.Snapshot)},
 		{"LOGIN_TIMEOUT", seconds(timers.Login)},

@@ -112,9 +112,19 @@ func volumeAccesses(st *catalog.State, v catalog.Volume, common string) (all []a
 		isOtherWriter := func(o access) bool { return o.host != a.host && !o.lun.ReadOnly }
 		isForSeveral := a.host == "" && len(a.lun.Initiators) != 1
 		all[i].lun.SeveralWriters = !a.lun.ReadOnly && (isForSeveral || slices.ContainsFunc(all, isOtherWriter))
+		all[i].lun.SoleInitiator = soleInitiator(all)
 	}
 
 	return all
+}
+
+// soleInitiator returns the only initiator that the accesses admit, or else "".
+func soleInitiator(all []access) string {
+	if len(all) != 1 || len(all[0].lun.Initiators) != 1 {
+		return ""
+	}
+
+	return all[0].lun.Initiators[0]
 }
 
 // volumeAccess returns the access of the named host or initiator.

@@ -80,3 +80,34 @@ func TestSeveralWriters(t *testing.T) {
 		}
 	}
 }
+
+// The script for Samba relies on SoleInitiator to keep a second guest from its file system.
+func TestSoleInitiatorIsSetOnlyIfNobodyElseIsAdmitted(t *testing.T) {
+	v := catalog.Volume{ID: ids.Volume{1}, Name: "vm1"}
+	one, two := []string{"iqn.a"}, []string{"iqn.b", "iqn.c"}
+
+	for name, c := range map[string]struct {
+		export     *catalog.Export
+		maps       []catalog.Mapping
+		host, want string
+	}{
+		"one initiator":         {export: &catalog.Export{Initiators: one}, want: "iqn.a"},
+		"one host":              {maps: []catalog.Mapping{{Host: "a"}}, want: "iqn.a"},
+		"any initiator":         {export: &catalog.Export{}},
+		"one of two initiators": {export: &catalog.Export{Initiators: two}, host: "iqn.b"},
+		"a host with two names": {maps: []catalog.Mapping{{Host: "b"}}},
+		"another host reads":    {maps: []catalog.Mapping{{Host: "a"}, {Host: "b", ReadOnly: true}}, host: "a"},
+	} {
+		st := catalog.Empty()
+		st.Hosts = map[string]catalog.Host{"a": {IQNs: one}, "b": {IQNs: two}}
+		st.Maps = map[ids.Volume][]catalog.Mapping{v.ID: c.maps}
+		if c.export != nil {
+			st.Exports = map[ids.Volume]catalog.Export{v.ID: *c.export}
+		}
+
+		a, err := volumeAccess(st, v, c.host, "common")
+		if err != nil || a.lun.SoleInitiator != c.want {
+			t.Errorf("%s: got the sole initiator %q and the error %v, want %q", name, a.lun.SoleInitiator, err, c.want)
+		}
+	}
+}

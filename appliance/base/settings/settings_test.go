@@ -199,6 +199,7 @@ func TestNewVolumes(t *testing.T) {
 	}
 	source := r.owner(OfVolume)
 	source.Volume.Scratch, source.Volume.UserQuotas = true, catalog.UserQuotas{1000: 4096}
+	source.Volume.Share = true
 	clone := Of(Owner{State: r.State(), Volume: Inherited(source.Volume)})
 	maps.Copy(clone, ForClone(source, api.NewClone{}))
 	for _, row := range Rows(OfVolume) {

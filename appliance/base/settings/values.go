@@ -46,7 +46,7 @@ func asJSON(v any) string {
 func Of(o Owner) Values {
 	values := Values{}
 	for _, r := range Table() {
-		if r.Scope == OfVolume && r.IsSet(o) {
+		if r.Scope == OfVolume && r.AppliesTo(o.Volume) && r.IsSet(o) {
 			values[r.Name] = r.Read(o)
 		}
 	}

@@ -52,3 +52,12 @@ func FuzzParseQuotas(f *testing.F) {
 		}
 	})
 }
+
+// A share that has become a standby volume keeps its quotas, and its clones begin without a file tree.
+func TestCloneOfAFormerShareAsksForNoQuotas(t *testing.T) {
+	former := Owner{State: catalog.Empty(), Volume: catalog.Volume{UserQuotas: catalog.UserQuotas{1000: 4096}}}
+
+	if got := ForClone(former, api.NewClone{})[Quotas]; got != "" {
+		t.Errorf("got the quotas %s, want none, because the catalog would refuse the clone", got)
+	}
+}

@@ -44,7 +44,7 @@ func (snapshotRestoreCmd) Help() string {
 		"A restore of files changes nothing if a client has locked one of the files, or if there is too little " +
 		"space. The share needs at least enough space for the largest file, which is copied before it replaces " +
 		"the current one. Unreadable files, and files that clients change during the restore, are skipped and " +
-		"named. If you interrupt the restore, repeat it: it skips the finished files."
+		"named. The restore goes on if you interrupt the command, and after a failover."
 }
 
 func (cmd snapshotRestoreCmd) Run(e *env) error {
@@ -66,8 +66,12 @@ func (e *env) rollBack(g api.RollbackRequest, restore restorer) error {
 	if g.DiscardCurrent {
 		return e.rollBackDiscarding(g, restore)
 	}
-	out, err := restore(g, func(now api.RollbackResult) {
-		fmt.Fprintf(e.Err, "%s of at most %s are copied.\n", humanize.Size(now.Files.Copied), humanize.Size(now.Bytes))
+
+	// The repeated call tells how the restore has ended. It also does the waiting if the leader has named no task.
+	out, err := restore(g, func(api.RollbackResult) {
+		if e.task() != "" {
+			_, _ = e.awaitTask(e.task())
+		}
 	})
 	if err != nil {
 		return err

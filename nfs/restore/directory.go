@@ -3,6 +3,7 @@ package restore
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 
 	"github.com/pmsapp/pmsapp/internal/nfs3"
@@ -116,15 +117,24 @@ func (r *restoreRun) deleteExtraEntries(ctx context.Context, p destination, old,
 	if err != nil {
 		return err
 	}
-	if now != r.LiveRef(old) && r.isNewer(present) {
-		r.count(func(n *Report) { n.Newer.add(p.path) })
-		return nil
-	}
+
+	// An earlier attempt makes the directory look newer, too. So it is reported only if something stays in it.
+	isKept := now != r.LiveRef(old) && r.isNewer(present)
+	reportKept := sync.OnceFunc(func() { r.count(func(n *Report) { n.Newer.add(p.path) }) })
+
 	return r.forEachEntry(ctx, r.Live, now, func(ctx context.Context, e nfs.Entry) error {
 		_, err := r.Source.PeekName(old, e.Name)
-		if !hasStatus(err, nfs3.ErrNoEnt) {
+
+		switch {
+		case !hasStatus(err, nfs3.ErrNoEnt):
 			return err
+		case strings.HasPrefix(e.Name, temporaryPrefix) && r.isNewer(e.Node): // The copy of its file replaces it.
+			return nil
+		case isKept:
+			reportKept()
+			return nil
 		}
+
 		_, err = r.remove(ctx, p.child(&now, e.Name), e.Node)
 		return err
 	})

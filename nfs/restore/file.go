@@ -15,6 +15,9 @@ import (
 // meanwhile.
 const maxAttempts = 4
 
+// temporaryPrefix begins the name of a file that is not complete yet.
+const temporaryPrefix = ".pmsapp-restore-"
+
 // errKept is returned for a live file that is not replaced. The report has the reason.
 var errKept = errors.New("restore: the present file stays")
 
@@ -232,7 +235,7 @@ func (r *restoreRun) renameIntoPlace(ctx context.Context, from nfs.Name, p desti
 // temporary returns the name that a file has until it is complete. It is always the same for the same file, so after
 // the death of a leader the next attempt finds the partial copy.
 func (p destination) temporary(old nfs.Ref) destination {
-	p.name = fmt.Sprintf(".pmsapp-restore-%x-%x", old.Ino, old.Gen)
+	p.name = fmt.Sprintf("%s%x-%x", temporaryPrefix, old.Ino, old.Gen)
 	return p
 }
 

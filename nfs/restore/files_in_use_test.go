@@ -246,3 +246,29 @@ func TestDamaged(t *testing.T) {
 		t.Error("something is left:", all)
 	}
 }
+
+func TestSecondAttemptDoesNotTakeTheFirstForAClient(t *testing.T) {
+	for steps := 0; ; steps++ {
+		w := newWorld(t)
+		w.mkdir("dir")
+		w.write("dir/a", "old")
+		past := w.past()
+		w.write("dir/a", "newer")
+		w.write("dir/made since", "newer")
+
+		cfg := w.from(past)
+		cfg.LiveRef = func(nfs.Ref) nfs.Ref { return nfs.Ref{} } // as for a backup
+		cfg.Live, cfg.Delete, cfg.Until = &dying{Files: w, left: steps}, true, w.now()
+		_, first := Run(t.Context(), cfg)
+
+		cfg.Live = w
+		r, err := Run(t.Context(), cfg)
+		if all := dump(t, w); err != nil || r.Newer.Count > 0 || len(all) != len(dump(t, past)) {
+			t.Fatalf("after %d steps: expected only the old files, got %v, %+v and %v", steps, all, r, err)
+		}
+
+		if first == nil {
+			return
+		}
+	}
+}

@@ -3,9 +3,11 @@
 package filerestore
 
 import (
+	"context"
 	"log/slog"
 
 	"github.com/pmsapp/pmsapp/appliance/admin/shareadmin"
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
@@ -31,15 +33,17 @@ type Config struct {
 // Backend answers the REST calls about files of shares. Its methods are safe for concurrent use.
 type Backend struct {
 	Config
-	restores *restoreTracker
+	restores   *restoreTracker
+	findBackup func(context.Context, api.BackupName) (Backup, error) // FromBackups sets it
 }
 
 // New makes a Backend, which has to be closed.
-func New(c Config) *Backend { return &Backend{c, newRestoreTracker()} }
+func New(c Config) *Backend { return &Backend{Config: c, restores: newRestoreTracker()} }
 
 // Register implements subject.Subject. The calls about backups are those of FromBackups.
 func (b *Backend) Register(r *subject.Registry) {
 	b.registerSnapshotBrowse(r)
+	b.registerResume(r)
 	r.AddOutcome(filesKey, b.restores.outcome)
 }
 

@@ -26,15 +26,10 @@ import (
 
 // RestoreSnapshotFiles handles the API call RestoreSnapshot if the volume is a share. It copies the files of the
 // snapshot into the share, while clients keep using it (package nfs/restore). A long restore continues in the
-// background, and a retry of the call with the same request id waits for it. If the leader has changed meanwhile, the
-// retry starts the restore again, and skips what is already restored.
+// background, and a retry of the call with the same request id waits for it.
 func (b *Backend) RestoreSnapshotFiles(ctx context.Context, request string, v catalog.Volume, x catalog.Snapshot,
 	g api.RollbackRequest) (api.RollbackResult, error) {
 	out := api.RollbackResult{Volume: v.Name, Snapshot: x.Name, Files: &api.RestoredFiles{}}
-	again, err := b.Requests.Applied(ctx, request) // true for a retry of a finished restore
-	if err != nil {
-		return api.RollbackResult{}, err
-	}
 	cfg, err := b.openSnapshotFiles(ctx, v, x, g)
 	if err != nil {
 		return api.RollbackResult{}, err
@@ -42,17 +37,13 @@ func (b *Backend) RestoreSnapshotFiles(ctx context.Context, request string, v ca
 	if g.DryRun {
 		return b.dryRestore(ctx, out, snapshotSource(v, x), cfg)
 	}
-	r, mine, err := b.restores.findOrStart(ctx, v, request, out)
+	r, isNew, err := b.join(ctx, v, request, out)
 	if err != nil {
 		return api.RollbackResult{}, err
 	}
-	switch {
-	case mine && again:
-		r.out.Done = true
-		b.restores.end(r, nil)
-	case mine:
+	if isNew {
 		if err := panicguard.Call(b.Log, func() error { return b.beginRestore(ctx, r, v, x, cfg) }); err != nil {
-			b.restores.end(r, err)
+			b.end(r, err)
 		}
 	}
 	return r.awaitResult(ctx)
@@ -61,12 +52,14 @@ func (b *Backend) RestoreSnapshotFiles(ctx context.Context, request string, v ca
 // restoreSource describes the snapshot or backup from which files are restored into the share v.
 type restoreSource struct {
 	v       catalog.Volume
-	x       catalog.Snapshot  // for a backup, only the name is set
-	explain func(error) error // says why files could not be restored, and what to do
+	x       catalog.Snapshot    // for a backup, only the name is set
+	record  catalog.FileRestore // only the fields that name the source are set
+	explain func(error) error   // says why files could not be restored, and what to do
 }
 
 func snapshotSource(v catalog.Volume, x catalog.Snapshot) restoreSource {
-	return restoreSource{v, x, func(err error) error { return explainFilesError(v, x, err) }}
+	return restoreSource{v, x, catalog.FileRestore{Source: x.ID.String(), Name: x.Name},
+		func(err error) error { return explainFilesError(v, x, err) }}
 }
 
 // dryRestore plans a restore without changing any file. It adds to the result out what would be restored, and why the
@@ -99,6 +92,12 @@ func (b *Backend) openSnapshotFiles(ctx context.Context, v catalog.Volume, x cat
 	if cfg, err = b.withTargetShare(ctx, v, cfg); err != nil {
 		return cfg, err
 	}
+	return b.withSnapshotFiles(ctx, v, x, cfg)
+}
+
+// withSnapshotFiles sets a snapshot as the source in a restore's configuration.
+func (b *Backend) withSnapshotFiles(ctx context.Context, v catalog.Volume, x catalog.Snapshot,
+	cfg restore.Config) (restore.Config, error) {
 	past, err := b.NFS.SnapshotFiles(ctx, v.ID, x.ID)
 	if err != nil {
 		return cfg, explainFilesError(v, x, err)
@@ -263,63 +262,83 @@ func (b *Backend) beginRestore(ctx context.Context, r *restoreJob, v catalog.Vol
 	if cfg, err = b.prepareRestore(ctx, r, o, cfg, plan); err != nil {
 		return err
 	}
-	ctx = context.WithoutCancel(ctx) // the work goes on if the caller gives up
-	b.restores.run(ctx, b.Log, func(ctx context.Context) {
-		defer b.restores.end(r, panicguard.ErrPanic) // has no effect if endRestore has run
-		holding, stop := context.WithCancel(ctx)
-		defer stop()
-		b.restores.run(holding, b.Log, func(ctx context.Context) { b.renewSnapshotLock(ctx, x) })
-		var report restore.Report
-		var err error
-		cfg.Source, err = restore.WithRetry(ctx, func(ctx context.Context) (restore.Files, error) {
-			p, err := b.NFS.SnapshotFiles(ctx, v.ID, x.ID)
-			if err != nil {
-				return nil, share.SnapshotError(err)
-			}
-			return p, nil
-		})
-		if err == nil {
-			report, err = restore.Run(ctx, cfg)
-		}
-		if err == nil {
-			err = errUnreadableFiles(v, x, report)
-		}
-		b.endRestore(ctx, r, o, report, err)
-	})
+	b.runJob(ctx, r, func(ctx context.Context) { b.copySnapshotFiles(ctx, r, o, cfg) })
 	return nil
 }
 
-// prepareRestore takes the safety snapshot of the share, unless the files go to a new path. It returns the
-// configuration for copying the files.
+// copySnapshotFiles copies the files of a snapshot that is locked, and ends the job r.
+func (b *Backend) copySnapshotFiles(ctx context.Context, r *restoreJob, o restoreSource, cfg restore.Config) {
+	b.restores.run(ctx, b.Log, func(ctx context.Context) { b.renewSnapshotLock(ctx, o.x) })
+
+	var report restore.Report
+	var err error
+	cfg.Source, err = restore.WithRetry(ctx, func(ctx context.Context) (restore.Files, error) {
+		p, err := b.NFS.SnapshotFiles(ctx, o.v.ID, o.x.ID)
+		if err != nil {
+			return nil, share.SnapshotError(err)
+		}
+		return p, nil
+	})
+	if err == nil {
+		report, err = r.copy(ctx, cfg)
+	}
+	if err == nil {
+		err = errUnreadableFiles(o.v, o.x, report)
+	}
+
+	b.endRestore(ctx, r, o, report, err)
+}
+
+// prepareRestore takes the safety snapshot of the share, unless the files go to a new path, and records the restore. It
+// returns the configuration for copying the files.
 func (b *Backend) prepareRestore(ctx context.Context, r *restoreJob, o restoreSource, cfg restore.Config,
-	plan restore.Report) (
-	_ restore.Config, err error) {
+	plan restore.Report) (_ restore.Config, err error) {
+	record := o.record
 	cfg, r.out.Before, err = withSafetySnapshot(cfg, func() (catalog.Snapshot, error) {
-		return b.snapshotShareFirst(ctx, o.v,
-			o.x)
+		before, err := b.snapshotShareFirst(ctx, o.v, o.x)
+		if err == nil {
+			record.Before, record.Until = before.Name, before.Files.Clock
+		}
+
+		return before, err
 	})
 	if err != nil {
 		return cfg, err
 	}
+
+	record.Request, record.Bytes = r.request, plan.Bytes
+	record.Path, record.To, record.Delete = cfg.Path, cfg.To, cfg.Delete
+	if err := b.recordBegin(ctx, r, record); err != nil {
+		return cfg, err
+	}
+
 	r.out.Bytes = plan.Bytes
 	close(r.ready)
-	cfg.Copied = func(n int64) { r.copied.Add(n) }
+
 	return cfg, nil
 }
 
 // endRestore records the outcome of a restore that was set up by prepareRestore.
 func (b *Backend) endRestore(ctx context.Context, r *restoreJob, o restoreSource, report restore.Report, err error) {
 	r.out.Files, r.out.Done = restoredFiles(report), err == nil
-	if errors.Is(err, nfs3.ErrNoSpace) {
+
+	switch {
+	case err == nil:
+	case !b.Cluster.IsLeader(): // The error may only follow from that.
+		err = errNotServed(o.v)
+	case errors.Is(err, nfs3.ErrNoSpace):
 		err = b.errFull(ctx, o.v, report.Needs)
-	} else if err != nil {
+	default:
 		err = o.explain(err)
 	}
-	if err == nil && r.out.Before != "" && !hasChanged(report) {
+
+	if err == nil && r.out.Before != "" && !hasChanged(report) && !r.isResumed {
 		r.safetyDropped = b.dropSafetySnapshot(ctx, o.v, r.out.Before)
 	}
-	b.recordRestore(ctx, r, o.v, o.x, err)
-	b.restores.end(r, err)
+	if !errors.Is(err, api.ErrNoLeader) || !b.Cluster.State().Volumes[o.v.ID].FileRestore.IsRunning() {
+		b.recordRestore(ctx, r, o.v, o.x, err)
+	}
+	b.end(r, err)
 }
 
 // withSafetySnapshot calls the function keep to snapshot the share if the restore may change existing files, and
@@ -400,8 +419,7 @@ func explainFilesError(v catalog.Volume, x catalog.Snapshot, err error) error {
 		return api.Errorf(api.ErrConflict.In("to"), "choose another place: --to NEWPATH",
 			"a file has the name of a directory: %v", err)
 	case errors.Is(err, shares.ErrNotServed), errors.Is(err, block.ErrEnded), errors.Is(err, context.Canceled):
-		return api.Errorf(api.ErrNoLeader, "the same command goes on with the rest", "%s is not served here any more",
-			v.Name)
+		return errNotServed(v)
 	case errors.Is(err, nfs3.ErrStale):
 		return fmt.Errorf("%s: %w", x.Name, catalog.ErrNoSnapshot)
 	case errors.Is(err, nfs3.ErrJukebox):
@@ -410,6 +428,11 @@ func explainFilesError(v catalog.Volume, x catalog.Snapshot, err error) error {
 				"goes on with the rest", "no node that has snapshot %s of %s can be reached", x.Name, v.Name)
 	}
 	return lookup.ExplainSnapshotError(v, x, err)
+}
+
+func errNotServed(v catalog.Volume) error {
+	return api.Errorf(api.ErrNoLeader, "the same command goes on with the rest", "%s is not served here any more",
+		v.Name)
 }
 
 // isRefusal tells whether a dry run can report the outcome err as its result, instead of failing. That holds for nil,

@@ -18,6 +18,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
+	"github.com/pmsapp/pmsapp/nfs/restore"
 )
 
 // responseTimeout is how long a call waits for the end of a restore before it answers that the restore is under way.
@@ -38,6 +39,7 @@ type restoreJob struct {
 	volume        ids.Volume
 	request       string
 	requestDigest []byte // a digest of the API call's content, to detect a reused request id
+	isResumed     bool   // another attempt has begun it, so its requestDigest is not known
 	begun         time.Time
 	copied        atomic.Int64 // bytes
 
@@ -90,7 +92,7 @@ func (r *restoreTracker) findOrStart(ctx context.Context, v catalog.Volume, requ
 	x = r.all[v.ID]
 	switch {
 	case x == nil, x.hasEnded() && x.request != request:
-	case x.request == request && !bytes.Equal(x.requestDigest, asked):
+	case x.request == request && !x.isResumed && !bytes.Equal(x.requestDigest, asked):
 		return nil, false, requests.KeyReusedError()
 	case x.request == request:
 		return x, false, nil
@@ -99,15 +101,46 @@ func (r *restoreTracker) findOrStart(ctx context.Context, v catalog.Volume, requ
 			"repeat the command when that has ended: pmsapp status shows it",
 			"%s are being restored in %s", x.describeSource(), v.Name)
 	}
-	x = &restoreJob{volume: v.ID, request: request, requestDigest: asked, begun: time.Now(), out: out,
-		done:  make(chan struct{}),
-		ready: make(chan struct{})}
+	x = newRestoreJob(v.ID, request, out)
+	x.requestDigest = asked
 	r.all[v.ID] = x
 	return x, true, nil
 }
 
+func newRestoreJob(v ids.Volume, request string, out api.RollbackResult) *restoreJob {
+	return &restoreJob{volume: v, request: request, begun: time.Now(), out: out, done: make(chan struct{}),
+		ready: make(chan struct{})}
+}
+
+// adopt registers a job for the recorded restore of a share. If this node has a job for it already, or another one that
+// has not ended, it returns that.
+func (r *restoreTracker) adopt(v catalog.Volume) (x *restoreJob, isNew bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	record := v.FileRestore
+	if x = r.all[v.ID]; x != nil && (x.request == record.Request || !x.hasEnded()) {
+		return x, false
+	}
+
+	x = newRestoreJob(v.ID, record.Request, api.RollbackResult{Volume: v.Name, Snapshot: record.Name,
+		Repository: record.Repository, Before: record.Before, Bytes: record.Bytes, Files: &api.RestoredFiles{}})
+	x.isResumed = true
+	close(x.ready)
+	r.all[v.ID] = x
+
+	return x, true
+}
+
+// copy copies the files, and counts their bytes.
+func (x *restoreJob) copy(ctx context.Context, cfg restore.Config) (restore.Report, error) {
+	cfg.Copied = func(n int64) { x.copied.Add(n) }
+
+	return restore.Run(ctx, cfg)
+}
+
 // end records the result of a restore, unless one is already recorded. After api.ErrNoLeader another leader may be able
-// to continue, so the restore is forgotten, and a retry of the call starts it again.
+// to continue, so the job is forgotten.
 func (r *restoreTracker) end(x *restoreJob, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -177,7 +210,8 @@ const filesKey = "restore-files"
 // runOf tells the restores in one share apart.
 func runOf(request string) string { return requests.Step(request, filesKey)[:12] }
 
-// outcome is the task.Outcome of restores. One that succeeds commits its request id (recordRestore).
+// outcome is the task.Outcome of restores. Until the upgrade is finished they have no record, and the evidence of a
+// success is the request id that recordRestore commits.
 func (r *restoreTracker) outcome(st *catalog.State, ref task.Ref) task.Task {
 	v := ids.Volume(ref.ID(0))
 	isDone := slices.ContainsFunc(st.Requests, func(committed catalog.Request) bool {
@@ -188,18 +222,21 @@ func (r *restoreTracker) outcome(st *catalog.State, ref task.Ref) task.Task {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	t := task.Fails("the leader has changed; the same command goes on with the remaining files")
+	t := task.Fails("it was interrupted; the same command goes on with the remaining files")
 	x := r.all[v]
 	isKnown := x != nil && runOf(x.request) == ref.Part(1)
+	record := st.Volumes[v].FileRestore
 
 	switch {
+	case record != nil && runOf(record.Request) == ref.Part(1):
+		t = outcomeOf(record)
 	case isKnown && !x.hasEnded():
 		t = task.Continues()
 	case isKnown && x.err != nil:
 		t = task.Fails(x.err.Error())
-	case isKnown && x.out.Files.Stayed > 0:
-		t = task.Fails("clients were using " + fileCount(x.out.Files.Stayed) + ", which did not change")
-	case isKnown, isDone && isLastRestoreWhole(st, v):
+	case isKnown:
+		t = outcomeOf(&catalog.FileRestore{Ended: true, Stayed: x.out.Files.Stayed})
+	case isDone && isLastRestoreWhole(st, v):
 		t = task.Succeeded("")
 	}
 
@@ -207,6 +244,19 @@ func (r *restoreTracker) outcome(st *catalog.State, ref task.Ref) task.Task {
 	t.Title = "restore of files in " + t.Volume
 
 	return t
+}
+
+func outcomeOf(record *catalog.FileRestore) task.Task {
+	switch {
+	case !record.Ended:
+		return task.Continues()
+	case record.Failure != "":
+		return task.Fails(record.Failure)
+	case record.Stayed > 0:
+		return task.Fails("clients were using " + fileCount(record.Stayed) + ", which did not change")
+	}
+
+	return task.Succeeded("")
 }
 
 // isLastRestoreWhole reports whether the event log shows that the latest restore in a share has left out no file.

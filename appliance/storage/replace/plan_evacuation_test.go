@@ -192,6 +192,7 @@ func TestWaitsForDisk(t *testing.T) {
 	now := health.Facts{Nodes: []health.Node{{ID: a, Name: "a", State: health.Alive, Votes: true, Pools: []health.Pool{
 		{ID: pool, State: health.PoolFailed}, {ID: other, State: health.PoolFailed}}}},
 		Volumes: []health.Volume{{Name: "v", Replicas: replica(pool)}, {Name: "w", Replicas: replica(other)}}}
+	now.State = catalog.Empty()
 	out := evacuation{left: 1}.toAPI(now, decommission{scope: scope{catalog.Node{ID: a}, pool}})
 	if !slices.Equal(out.Unreadable, []string{"v"}) {
 		t.Errorf("%+v", out)

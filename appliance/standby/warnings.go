@@ -3,6 +3,7 @@ package standby
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -32,9 +33,26 @@ func promotionOutcome(st *catalog.State, _ task.Ref) task.Task {
 	return task.Of(outcome != nil, false)
 }
 
+// copyKey returns the key of the next copy. It names the newest whole recovery point, which is thus no evidence for it.
+func copyKey(st *catalog.State) string {
+	newest := catalog.RecoveryPoint{Made: time.Unix(0, 0)}
+	for _, p := range st.Pairing.Points {
+		if p.Whole && p.Made.After(newest.Made) {
+			newest = p
+		}
+	}
+
+	return task.Key(api.TaskStandbyCopy, newest.Made.UnixNano())
+}
+
 // copyOutcome says that a copy is done when it has made a whole recovery point.
 func copyOutcome(st *catalog.State, t task.Ref) task.Task {
-	isNew := func(p catalog.RecoveryPoint) bool { return p.Whole && p.Made.After(t.Began) }
+	former, err := strconv.ParseInt(t.Part(0), 10, 64)
+	if err != nil {
+		return task.Fails("its id does not tell it from other copies; pmsapp standby show shows the recovery point")
+	}
+
+	isNew := func(p catalog.RecoveryPoint) bool { return p.Whole && p.Made.UnixNano() > former }
 
 	return task.Of(slices.ContainsFunc(st.Pairing.Points, isNew), st.Pairing.Primary != nil)
 }
@@ -115,7 +133,7 @@ func (m *Manager) Tasks(st *catalog.State) (all []task.Task) {
 			}
 		}
 	}
-	t := task.Task{ID: api.TaskStandbyCopy, Kind: api.TaskStandbyCopy, State: state, Why: o.trouble,
+	t := task.Task{ID: copyKey(st), Kind: api.TaskStandbyCopy, State: state, Why: o.trouble,
 		Title: "copy from site " + st.Pairing.Primary.Peer.Name}
 	if total > 0 {
 		t.Title, t.Progress = "first "+t.Title, task.Estimate(done, total, o.received, time.Since(o.since))

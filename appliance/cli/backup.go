@@ -50,7 +50,7 @@ func (cmd backupCreateCmd) Run(e *env) error {
 		if err != nil {
 			return err
 		}
-		return cmd.follow(e, c, j, fmt.Sprintf("Backup %s of %s is in %s.", j.Name, listSome(j.Volumes), j.Repository))
+		return cmd.follow(e, j, fmt.Sprintf("Backup %s of %s is in %s.", j.Name, listSome(j.Volumes), j.Repository))
 	})
 }
 
@@ -285,7 +285,7 @@ func (cmd backupVerifyCmd) Run(e *env) error {
 		if err != nil {
 			return err
 		}
-		if err := cmd.follow(e, c, j, "The check of "+j.Repository+" has found no corruption."); err != nil ||
+		if err := cmd.follow(e, j, "The check of "+j.Repository+" has found no corruption."); err != nil ||
 			cmd.NoWait {
 			return err
 		}

@@ -23,7 +23,7 @@ type waitFlag struct {
 
 // follow waits for a backup job, unless --no-wait was given, and prints the result. The parameter success is the
 // message for a job that has succeeded, and the parameter notes lists what is left for the admin to do.
-func (f waitFlag) follow(e *env, _ *api.Client, j api.BackupJob, success string, notes ...string) error {
+func (f waitFlag) follow(e *env, j api.BackupJob, success string, notes ...string) error {
 	if f.NoWait && !j.Ended() {
 		return e.showJob(j, humanize.Capital(jobTitle(j))+" has begun. pmsapp status shows how far it is.", notes)
 	}

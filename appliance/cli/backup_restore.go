@@ -170,7 +170,7 @@ func (cmd backupRestoreCmd) restoreVolume(e *env, c *api.Client, n api.BackupNam
 	if cmd.Incomplete {
 		serial = " It has zeros where the backup cannot be read; pmsapp event list shows how many." + serial
 	}
-	return cmd.follow(e, c, *out.Job, fmt.Sprintf("%s has the content of backup %s.%s %s", out.Volume, b.Name, serial,
+	return cmd.follow(e, *out.Job, fmt.Sprintf("%s has the content of backup %s.%s %s", out.Volume, b.Name, serial,
 		next), notes...)
 }
 

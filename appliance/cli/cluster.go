@@ -10,7 +10,7 @@ import (
 // clusterCmds are the commands about the whole cluster.
 type clusterCmds struct {
 	Shutdown    shutdownCmd     `cmd:"" help:"Close all volumes, then stop all nodes."`
-	Wait        clusterWaitCmd  `cmd:"" help:"Wait until all nodes are online, drains have ended, and every replica is in sync: then one of them may be restarted."`
+	Wait        clusterWaitCmd  `cmd:"" help:"Wait until all nodes are online, all replicas are in sync, and all moves, drains, removals and replacements have ended. Then one node may be restarted."`
 	Meet        clusterMeetCmd  `cmd:"" name:"rediscover" help:"Give this node the new addresses of others that it cannot find."`
 	GoAlone     goAloneCmd      `cmd:"" name:"force-quorum" help:"Force quorum: let this node continue without all others, which are dead."`
 	Certificate certificateCmd  `cmd:"" help:"Print the SHA-256 of the certificate that this node shows to browsers, to compare it with theirs."`

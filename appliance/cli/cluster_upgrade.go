@@ -100,7 +100,7 @@ func (cmd upgradeCheckCmd) Run(e *env) error {
 			for _, text := range restartStops(r) {
 				fmt.Fprintln(w, text)
 			}
-			if lack := unlistedRebuild(s, nil); lack != "" {
+			if lack := unlistedWork(s, nil); lack != "" {
 				fmt.Fprintf(w, "Run pmsapp cluster wait before you restart it: %s.\n", lack)
 			}
 		})

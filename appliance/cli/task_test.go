@@ -97,7 +97,23 @@ func TestClusterWaitAwaitsARebuildThatTheLeaderDoesNotList(t *testing.T) {
 	} {
 		v := api.Volume{Name: "vm1", Wanted: 2, Replicas: []api.Replica{{Node: "node1"}}, RebuildOn: c.places}
 
-		if got := unlistedRebuild(api.Status{Volumes: []api.Volume{v}}, c.tasks); (got != "") != c.isAwaited {
+		if got := unlistedWork(api.Status{Volumes: []api.Volume{v}}, c.tasks); (got != "") != c.isAwaited {
+			t.Errorf("expected %+v, got %q", c, got)
+		}
+	}
+}
+
+func TestClusterWaitAwaitsAMoveIntoAClassThatTheLeaderDoesNotList(t *testing.T) {
+	for _, c := range []struct {
+		class     string // of the replica
+		free      int64  // in the pool of the volume's class
+		isAwaited bool
+	}{{"hdd", 10, true}, {"hdd", 9, false}, {"ssd", 10, false}} {
+		pools := []api.Pool{{Class: "ssd", State: api.PoolOK, Free: c.free}}
+		v := api.Volume{Size: 10, Wanted: 1, Class: "ssd", Replicas: []api.Replica{{Node: "node1", Class: c.class}}}
+		s := api.Status{Volumes: []api.Volume{v}, Nodes: []api.Node{{Name: "node1", State: "alive", Pools: pools}}}
+
+		if got := unlistedWork(s, nil); (got != "") != c.isAwaited {
 			t.Errorf("expected %+v, got %q", c, got)
 		}
 	}

@@ -66,6 +66,7 @@ func unmeasured() map[string]string {
 		api.TaskDrain:          madeOfMoves,
 		api.TaskReplace:        madeOfMoves,
 		api.TaskMaintenance:    noData,
+		api.TaskJoin:           noData,
 		api.TaskRekey:          noData,
 		api.TaskEncryption:     noData,
 		api.TaskUpdate:         noData,

@@ -32,6 +32,7 @@
 //	history.js           I/O and space over time; charts.js draws a chart, and chart_axes.js scales it
 //	diagram*.js          the diagram of the cluster on the overview
 //	guide.js             renders a guide (a wizard); the guides are in guide_*.js, and their URLs in guide_links.js
+//	task_progress.js     reads and shows tasks, for all views, guides and dialogs
 //	guide_repairs.js     shows the repairs, whose steps come from the cluster
 //	restore_mode.js      asks whether a restore of another cluster's backups is a trial
 //	evacuation_plan.js   shows the leader's plan for taking a node or a pool out of service, and asks for consent

@@ -154,7 +154,7 @@ func pairSites(office, home site) {
 	home.look("standby-preview")
 	home.press("Pair the sites")
 	office.sees("home is the standby.", "home shows its progress")
-	home.visits("#/", "This site is the standby of "+markup, "First copy: ", " left")
+	home.visits("#/", "This site is the standby of "+markup, "First copy:", " left")
 	home.until("a bar", `document.querySelector('[data-key=standby] progress').value < 1`)
 	home.turn("standby-first-copy", func(string) {})
 

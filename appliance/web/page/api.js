@@ -29,7 +29,7 @@ const settling = 5_000
 /** farAway matches the calls that ask a repository, which may take as long as a change. */
 const farAway = /^.v1.(backups|repositories|sftp-server)\b/
 
-const pause = ms => new Promise(done => setTimeout(done, ms))
+export const pause = ms => new Promise(done => setTimeout(done, ms))
 
 /** id makes the key of a change. By the key the cluster knows the change, however often it is sent. */
 export function id() {

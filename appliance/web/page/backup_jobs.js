@@ -1,13 +1,13 @@
 // @ts-check
-// The progress of backup, restore and check jobs, and the guides that start a backup or a check.
+// The guides that start a backup or a check.
 import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
-import { bytes, count, shell, span } from './format.js'
-import { badge, capital, hintLine, linkButton, table, trouble } from './parts.js'
-import { asks, form } from './form.js'
-import { progressBar, note, pickStep, shortList, waitingNote } from './guide.js'
-import { saveChoicesWhenDone, hrefWithChoices, opens } from './guide_links.js'
+import { count, shell } from './format.js'
+import { form } from './form.js'
+import { pickStep, shortList } from './guide.js'
+import { saveChoicesWhenDone, opens } from './guide_links.js'
+import { taskStep, taskTable, tasksWhere } from './task_progress.js'
 import { isActive } from './volume_owners.js'
 
 /** @import { Guide, Status, Step, Values } from './guide.js' */
@@ -23,48 +23,14 @@ import { isActive } from './volume_owners.js'
 /** @type {(s: Status) => Repository[]} */
 export const repositoriesOf = s => s.backups?.repositories ?? []
 
-/** @type {Record<string, string>} */
-const jobKindNames = { backup: 'Backup', restore: 'Restore', check: 'Check', clean: 'Garbage collection' }
-
-/** @param {Job} j */
-const titleOf = j => `${jobKindNames[j.kind] ?? j.kind} of ${j.volumes?.length ? shortList(j.volumes) : j.repository}`
-
-/** @param {Job} j */
-export const jobBar = j => progressBar(titleOf(j), j.done, j.total, [(j.volumes?.length ?? 0) > 1 && j.volume,
-  j.total > 0 && `${bytes(j.done)} of ${bytes(j.total)}`, j.eta_seconds >= 1 && `${span(j.eta_seconds)} left`].filter(Boolean).join(', ') || 'Working in the repository …')
+/** @param {Job[]} all */
+export const jobTable = all => taskTable(tasksWhere(t => all.some(j => j.id === t.job)))
 
 /**
- * cancels is the button that cancels a backup or a restore. `what` names the job.
- * @type {(id: string, kind: string, what: string) => any}
+ * taskOfJob returns the id of the task that a call has begun. A leader with the previous release names only the job.
+ * @type {(answer: {task?: string}, job: Job) => string}
  */
-const cancels = (id, kind, what) => asks({ text: `Cancel the ${kind}`, key: `cancel-${id}`, title: `Cancel the ${what}`,
-  says: kind === 'backup' ? 'Backups that are complete stay.' : 'The new volume is not filled any further. The backup stays as it is.',
-  change: { method: 'DELETE', path: path('backup-jobs', id) }, cli: `pmsapp backup cancel ${shell(id)}` })
-
-/** @param {Job} j */
-const cancelButton = j => j.kind !== 'backup' && j.kind !== 'restore' ? '' : cancels(j.id, j.kind, `${j.kind} of ${shortList(j.volumes ?? [])}`)
-
-/**
- * jobTable shows the jobs that run or wait.
- * @param {Job[]} all
- */
-export const jobTable = all => table('Jobs', ['Job', 'Repository', 'State', 'Progress', ''], all.map(j => ({ key: j.id, cells: [titleOf(j), j.repository,
-  [j.state === 'failed' || j.retrying ? badge('bad', j.retrying ? 'retrying' : 'failed') : badge('busy', j.state), j.why && hintLine(capital(j.why))], j.state === 'running' ? jobBar(j) : '', cancelButton(j)] })), 'No job is running.')
-
-/**
- * jobStep is the step of a guide that follows a job to its end.
- * @type {(title: string, says: any, id?: string) => Step}
- */
-export function jobStep(title, says, id) {
-  const j = id ? want(path('backup-jobs', id)) : null
-  const again = h('p', {}, linkButton('Start again', hrefWithChoices({ job: '' })))
-  return { title, says, done: j?.state === 'done', body: () => !j ? waitingNote('Loading …')
-    : j.refused?.status === 404 ? [note('busy', 'The job was cancelled, or ended some time ago. The events say how.'), again]
-      : j.refused ? trouble(j.refused)
-        : j.state === 'failed' ? [note('bad', capital(j.why || 'the job has failed')), again]
-          : [j.state === 'running' ? jobBar(j) : waitingNote(j.retrying ? 'The job has failed, and will be retried …' : 'The job is queued …'),
-            j.why && note(j.retrying ? 'bad' : 'busy', capital(j.why)), h('p', {}, cancelButton(j))] }
-}
+export const taskOfJob = (answer, job) => answer.task ?? `${job.kind === 'backup' ? '' : 'backup-'}${job.kind}.${job.id}`
 
 /**
  * pickRepository is the step in which users choose a repository. If there is only one, it is chosen automatically.
@@ -79,13 +45,13 @@ function pickRepository(all, name) {
 /** @type {Guide} */
 export const backUpGuide = {
   title: 'Back up now', icon: 'backups', says: 'Send volumes or shares to a repository. Such a backup stays until you delete it.',
-  plan(s, { volume, repository, job }) {
+  plan(s, { volume, repository, task }) {
     const [r, pick] = pickRepository(repositoriesOf(s).filter(x => !x.read_only), repository)
     return {
       title: volume && `Back up ${volume}`,
       steps: [pick,
-        { title: 'Start the backup', done: !!job, body: () => r && backupForm(r, volume), says: 'All volumes are backed up as of the same point in time.' },
-        jobStep('Send the data', 'Only what has changed since the last backup is read. The job continues if you close this page, and after a failover.', job)],
+        { title: 'Start the backup', done: !!task, body: () => r && backupForm(r, volume), says: 'All volumes are backed up as of the same point in time.' },
+        taskStep('Send the data', 'Only what has changed since the last backup is read.', task)],
       end: ['The backup is complete.', r && h('p', {}, h('a', { href: `#/backups/${encodeURIComponent(r.name)}` }, `Show the backups in ${r.name}`))],
     }
   },
@@ -98,7 +64,7 @@ const volumesToBackUp = () => /** @type {Status} */ (want('/v1/status')).volumes
 function backupForm(r, volume) {
   const all = volumesToBackUp(), volumes = (/** @type {Values} */ f) => f.which === 'all' ? volumesToBackUp() : f.volumes
   return form({
-    key: `back-up-${r.name}`, button: 'Back up', done: saveChoicesWhenDone(j => ({ job: j.id })),
+    key: `back-up-${r.name}`, button: 'Back up', done: saveChoicesWhenDone(j => ({ task: taskOfJob(j, j) })),
     fields: [
       { name: 'which', label: 'What', type: 'radios', value: volume ? 'some' : 'all', options: [['all', `All: ${count(all.length, 'volume')}`, shortList(all)], ['some', 'Selected volumes']] },
       { name: 'volumes', label: 'Volumes', type: 'lines', value: volume, when: (/** @type {Values} */ f) => f.which === 'some', hint: 'Names of volumes and shares, one on each line',
@@ -113,16 +79,16 @@ function backupForm(r, volume) {
 /** @type {Guide} */
 export const verifyGuide = {
   title: 'Check the backups', icon: 'check', says: 'Verify now that all backups can be read. The cluster also does that regularly.',
-  plan(s, { repository, job }) {
+  plan(s, { repository, task }) {
     const [r, pick] = pickRepository(repositoriesOf(s), repository)
     return {
       steps: [pick,
-        { title: 'Start the check', done: !!job, says: 'It verifies that all chunks of all backups exist.', body: () => r && form({
-          key: `verify-${r.name}`, button: 'Check', done: saveChoicesWhenDone(j => ({ job: j.id })),
+        { title: 'Start the check', done: !!task, says: 'It verifies that all chunks of all backups exist.', body: () => r && form({
+          key: `verify-${r.name}`, button: 'Check', done: saveChoicesWhenDone(j => ({ task: taskOfJob(j, j) })),
           fields: [{ name: 'all_data', type: 'check', label: 'Also download all data', hint: 'That takes as long as a restore, and a provider may charge for it.' }],
           send: (/** @type {Values} */ f) => ({ path: path('repositories', r.name, 'verify'), body: f }),
           cli: (/** @type {Values} */ f) => `pmsapp backup verify --from ${shell(r.name)}${f.all_data ? ' --all-data' : ''}` }) },
-        jobStep('Read the repository', '', job)],
+        taskStep('Read the repository', '', task)],
       end: 'The check has found no errors.',
     }
   },

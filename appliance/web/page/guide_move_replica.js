@@ -4,13 +4,14 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { bytes, shell } from './format.js'
 import { badge } from './parts.js'
-import { asks, form } from './form.js'
+import { form } from './form.js'
 import { nameOf, volumeHref } from './volume_owners.js'
 import { overSubscription } from './room.js'
-import { progressBar, note, pickStep, waitingNote } from './guide.js'
+import { note, pickStep } from './guide.js'
 import { saveChoicesWhenDone, opens } from './guide_links.js'
 import { asTitle, poolOf } from './pool_titles.js'
 import { lastCopiesNote, planOf, sentences } from './evacuation_plan.js'
+import { taskProgress, tasksWhere } from './task_progress.js'
 
 /** @import { Guide, Replica, Status, Values, Volume } from './guide.js' */
 
@@ -30,7 +31,7 @@ export const moveReplica = {
           detail: r.pool, state: badge(r.state === 'in sync' ? 'good' : 'busy', r.leaves || r.state) })), 'The volume has no replica.'),
         { title: 'Choose the destination', done: isMoving && asTitle(poolOf(s, to, pool)), body: () => v && old && destinationForm(s, v, old),
           says: v && old && !isMoving && describeCopy(v, old) },
-        { title: 'Copy the data', done: isDone, body: () => v && old && moveProgress(v, old, arrived),
+        { title: 'Copy the data', done: isDone, body: () => taskProgress(tasksWhere(t => t.kind === 'move' && t.volume === volume && t.node === to)[0]),
           says: 'The old replica is removed when the new one is in sync. The move continues if you close this page.' }],
       end: [`The replica is in ${poolOf(s, to, pool)}.`, v && h('p', {}, h('a', { href: volumeHref(v) }, `Show ${v.name}`))],
     }
@@ -68,15 +69,4 @@ function destinationForm(s, v, old) {
     cli: (/** @type {Values} */ f) => `pmsapp volume replica move ${shell(v.name)} --from ${shell(old.node)} --to ${shell(place(f)[0])} --pool ${shell(place(f)[1])}${overLimit.flag(f)}`,
     done: saveChoicesWhenDone((_, f) => ({ to: place(f)[0], pool: place(f)[1] })),
   })
-}
-
-/** @type {(v: Volume, old: Replica, fresh?: Replica) => any} */
-function moveProgress(v, { move, node, pool }, fresh) {
-  if (!move) {
-    return fresh?.error ? note('bad', fresh.error) : fresh?.state === 'resync' ? progressBar(`Move of ${v.name}`, fresh.resync_done, fresh.resync_total)
-      : waitingNote(fresh?.state === 'in sync' ? 'The new replica is in sync. It gets the snapshots, and then the old one is removed …' : 'The copy is queued …')
-  }
-  return [move.state === 'running' ? progressBar(`Move of ${v.name}`, move.done, move.total) : note(move.state === 'failed' ? 'bad' : 'busy', `The move waits: ${move.why}.`),
-    h('p', {}, asks({ text: 'Cancel the move', key: `stay-${v.id}`, title: 'Leave the replica where it is', danger: false, says: 'What was copied to the other pool is deleted.',
-      change: { path: path('volumes', v.name, 'replicas'), body: { instead: node, pool } }, cli: `pmsapp volume replica move ${shell(v.name)} --from ${shell(node)} --cancel` }))]
 }

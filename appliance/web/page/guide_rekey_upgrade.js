@@ -7,6 +7,7 @@ import { badge, table, whenLoaded } from './parts.js'
 import { form } from './form.js'
 import { manualSteps, note, shortList, waitingNote } from './guide.js'
 import { saveChoicesWhenDone, opens } from './guide_links.js'
+import { taskProgress, tasksWhere } from './task_progress.js'
 
 /** @import { Guide } from './guide.js' */
 
@@ -25,7 +26,7 @@ export const rekeyGuide = {
         body: () => form({ key: 'rekey', button: 'Change the keys', send: () => ({ path: '/v1/cluster/keys' }), cli: () => 'pmsapp cluster rekey',
           done: saveChoicesWhenDone(() => ({ begun: '1' })) }) },
         { title: 'Wait until every node has them', done: keys?.changing === false, says: 'The old keys are valid until then.',
-          body: () => whenLoaded(keys, () => waitingNote(`Waiting for ${shortList(keys.waits ?? []) || 'the nodes'} …`)) }],
+          body: () => taskProgress(tasksWhere(t => t.kind === 'rekey' || t.kind === 'encryption')[0]) }],
       end: ['The old keys are revoked. If others have got a disk of a node, they also have the secrets in its catalog. Replace these:', manualSteps([
         'The CHAP secrets of exports and hosts, the passwords of users, and the tokens of programs.',
         'The passwords of receivers, and the keys of repositories for backups.', ['The admin token, on a node:', 'pmsapp admin token --new']])],

@@ -8,7 +8,8 @@ import { badge, capital, hintLine, linkButton, sentence, table, whenLoaded } fro
 import { form } from './form.js'
 import { note, pickStep, previewed, waitingNote, healthFingerprint } from './guide.js'
 import { saveChoicesWhenDone, hrefWithChoices, opens } from './guide_links.js'
-import { jobStep, jobBar, repositoriesOf } from './backup_jobs.js'
+import { repositoriesOf, taskOfJob } from './backup_jobs.js'
+import { taskBar, taskStep, tasksWhere } from './task_progress.js'
 import { byVolume, backupFaultBadge, withBackupList, fetchBackups } from './backup_list.js'
 import { addRepositorySteps, takeOverButton } from './repository_forms.js'
 import { restoreModeForm, restoreModeQuestion } from './restore_mode.js'
@@ -21,28 +22,29 @@ import * as rules from './rules.js'
 
 export const incompleteField = { name: 'incomplete', type: 'check', label: 'Accept zeros in place of chunks that are corrupt in the repository' }
 
-/** @type {Map<string, string[]>} The notes of the restores that this tab has begun, by the ids of their jobs. */
-const notesOfJobs = new Map()
+/** @type {Map<string, string[]>} The notes of the restores that this tab has begun, by the ids of their tasks. */
+const notesOfTasks = new Map()
 
 /**
- * recordJob returns the id of a restore's job, and keeps the notes about the settings that the new volume does not get.
- * @param {{job: Job, notes?: string[]}} answer
+ * recordRestore returns the id of a restore's task, and keeps the notes about the settings that the volume lacks.
+ * @param {{job: Job, task?: string, notes?: string[]}} answer
  */
-export function recordJob(answer) {
-  notesOfJobs.set(answer.job.id, answer.notes ?? [])
-  return answer.job.id
+export function recordRestore(answer) {
+  const task = taskOfJob(answer, answer.job)
+  notesOfTasks.set(task, answer.notes ?? [])
+  return task
 }
 
 /**
  * restoreNotes shows the notes of these restores.
- * @param {(string | undefined)[]} jobs
+ * @param {(string | undefined)[]} tasks
  */
-export const restoreNotes = jobs => notesList({ notes: jobs.flatMap(id => notesOfJobs.get(id ?? '') ?? []) })
+export const restoreNotes = tasks => notesList({ notes: tasks.flatMap(id => notesOfTasks.get(id ?? '') ?? []) })
 
 /** @type {Guide} */
 export const restoreGuide = {
   title: 'Restore from a backup', icon: 'restore', says: 'Bring a backup back as a new volume or share. Nothing is overwritten.',
-  plan(s, { volume, repository, backup, job, as }) {
+  plan(s, { volume, repository, backup, task, as }) {
     const list = repositoriesOf(s).length ? fetchBackups({ volume }) : {}, made = s.volumes.find(v => v.name === as)
     /** @type {Backup[]} */
     const all = list?.backups ?? []
@@ -53,12 +55,12 @@ export const restoreGuide = {
       steps: [
         from(pickStep('Choose the volume', name, () => byVolume(all).map(of => ({ choices: { volume: of[0].heir_id ?? of[0].volume_id }, title: of[0].volume,
           state: of[0].volume_gone && badge('quiet', 'not in this cluster'), detail: `${bytes(of[0].size)}, ${count(of.length, 'backup')}` })), 'There are no backups.')),
-        from(pickStep('Choose the backup', b ? `${b.name}, of ${time(b.time)}` : !!job, () => all.toSorted(newerFirst).map(x => ({
+        from(pickStep('Choose the backup', b ? `${b.name}, of ${time(b.time)}` : !!task, () => all.toSorted(newerFirst).map(x => ({
           choices: { repository: x.repository, backup: x.id }, title: `${time(x.time)} in ${x.repository}`, state: backupFaultBadge(x), detail: `${x.name}, ${ago(x.time)}` })), 'It has no backup.')),
-        { title: 'Name the new volume', done: job && as, body: () => b && (restoreModeQuestion(s, b) || [wholeGuestNote(b), h('div', { 'data-key': 'name' }, restoreForm(s, b))]),
+        { title: 'Name the new volume', done: task && as, body: () => b && (restoreModeQuestion(s, b) || [wholeGuestNote(b), h('div', { 'data-key': 'name' }, restoreForm(s, b))]),
           says: b && `It has ${bytes(b.size)}. Hosts can use it when all its data is there.` },
-        jobStep('Copy the data', 'The job continues if you close this page, and after a failover.', job)],
-      end: [`${as} is restored. Export it to hosts on its page.`, restoreNotes([job]), made && h('p', {}, h('a', { href: volumeHref(made) }, `Show ${as}`))],
+        taskStep('Copy the data', '', task)],
+      end: [`${as} is restored. Export it to hosts on its page.`, restoreNotes([task]), made && h('p', {}, h('a', { href: volumeHref(made) }, `Show ${as}`))],
     }
   },
 }
@@ -78,7 +80,7 @@ const restoreForm = (s, b) => form({
     body: { repository: b.repository, as: f.as === b.volume ? undefined : f.as, incomplete: f.incomplete } }),
   cli: (/** @type {Values} */ f) => `pmsapp backup restore ${shell(b.volume)} ${shell(b.name)} --from ${shell(b.repository)}` +
     `${f.as === b.volume ? '' : ` --as ${shell(f.as || 'NAME')}`}${f.incomplete ? ' --incomplete' : ''}`,
-  done: saveChoicesWhenDone(answer => ({ job: recordJob(answer), as: answer.volume })),
+  done: saveChoicesWhenDone(answer => ({ task: recordRestore(answer), as: answer.volume })),
 })
 
 /** @type {Guide} */
@@ -108,7 +110,7 @@ export const restoreAll = {
 }
 
 /** @param {string | undefined} repository */
-const isSiteRestoreRunning = repository => [want('/v1/tasks?all=1')].flat().some(t => t?.kind === 'site-restore' && t.repository === repository)
+const isSiteRestoreRunning = repository => tasksWhere(t => t.kind === 'site-restore' && t.repository === repository).length > 0
 
 /**
  * siteReport returns the steps of the restore that has begun, as want does. A report reads the repository, so it is
@@ -137,7 +139,7 @@ const siteTable = (s, steps) => table('What is restored', ['Name', 'Kind', 'Size
   const job = s.backups?.jobs?.find((/** @type {Job} */ j) => j.id === x.job && j.state === 'running')
   const state = s.volumes.some(v => v.id === x.job && !v.restoring) ? 'done' : x.state
   return { key: `${x.kind} ${x.name}`, cells: [x.name, x.kind.replace('-', ' '), x.size ? bytes(x.size) : '',
-    [job ? jobBar(job) : badge(...states[state] ?? ['quiet', state]), x.why && hintLine(capital(x.why))]] }
+    [job ? taskBar(job, `Restore of ${x.name}`) : badge(...states[state] ?? ['quiet', state]), x.why && hintLine(capital(x.why))]] }
 }), 'The run is empty.')
 
 /**

@@ -49,5 +49,5 @@ export function restoreModeQuestion(s, b) {
 
   const isUpgrading = want('/v1/cluster/upgrade', 60_000)?.finished === false
 
-  return !isUpgrading && may(`POST ${path('repositories', r.name)}`) && restoreModeForm(r.name)
+  return !isUpgrading && may('POST /v1/repositories/{name}') && restoreModeForm(r.name)
 }

@@ -13,6 +13,7 @@ import { bulkAction } from './bulk_action.js'
 import { fetchBackups } from './backup_list.js'
 import { downloadLink } from './download.js'
 import { isActive } from './volume_owners.js'
+import { awaitTask } from './task_progress.js'
 
 /**
  * A Past is a restore point: a snapshot of a share or, with a repository, a backup. A backup is addressed by
@@ -160,12 +161,12 @@ function confirmRestore({ share, name, repository, id: backup = name }, folders,
         used && `Clients have just written to ${and(used)}, and get errors if they have that open.`].filter(Boolean).join(' ')
     },
     run: async (f, reportProgress) => {
-      // The call answers after some seconds, and waits for the rest if it is repeated with the same key.
+      // Only the repeated call says what was restored. It also does the waiting if the leader has named no task.
       for (const key = id(); ;) {
-        const { done, before, files: n } = await change('POST', call, body(e, f), undefined, key)
-        if (done) return [n.stayed && `Clients have changed or locked ${and(n.stayed_names)} meanwhile, so that stays as it is.`,
+        const { done, task, before, files: n } = await change('POST', call, body(e, f), undefined, key)
+        if (done) return [n.stayed && `Clients have changed or locked ${and(n.stayed_names ?? ['some files'])} meanwhile, so that stays as it is.`,
           f.where === 'beside' ? `It is ${restoredCopyName(e, name)}.` : before && e.now !== 'gone' && `Snapshot ${before} has what was replaced.`].filter(Boolean).join(' ')
-        reportProgress(`${bytes(n.copied_bytes ?? 0)} copied.`)
+        if (task) await awaitTask(task, reportProgress)
       }
     },
     cli: f => {

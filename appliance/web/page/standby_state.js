@@ -2,11 +2,11 @@
 // What this site knows of its pair, in the words and parts that the overview, the view and the guides share. Names and
 // reasons may come from the other site, so they are only ever shown as text.
 import { h } from './dom.js'
-import { want } from './store.js'
-import { ago, bytes, span, time } from './format.js'
+import { ago, bytes, time } from './format.js'
 import { badge, capital } from './parts.js'
 import { card } from './widgets.js'
 import { progressBar } from './guide.js'
+import { taskBar, tasksWhere } from './task_progress.js'
 
 /** @import { Status } from './guide.js' */
 /**
@@ -78,10 +78,9 @@ export function describeBehind(b) {
  */
 export function copyProgress(p) {
   if (p.role !== 'standby') return hasStandby(p) && !p.point ? h('p', { class: 'hint' }, `The first copy is under way. ${peerOf(p)} shows its progress.`) : ''
-  const t = [want('/v1/tasks?all=1')].flat().find(x => x?.kind === 'standby-copy')
+  const [t] = tasksWhere(x => x.kind === 'standby-copy')
   if (!(t?.total > 0)) return p.point ? '' : progressBar('First copy', 0, 0, p.trouble ? 'The first copy waits.' : 'The first copy is under way.')
-  const left = t.state !== 'running' ? ', waiting' : t.eta_seconds >= 1 ? `, about ${span(t.eta_seconds)} left` : ''
-  return progressBar('First copy', t.done, t.total, `First copy: ${bytes(t.done)} of ${bytes(t.total)}${left}`)
+  return h('div', {}, t.state === 'running' ? 'First copy:' : 'The first copy waits:', taskBar(t, 'First copy'))
 }
 
 /**

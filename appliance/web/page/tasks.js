@@ -1,16 +1,16 @@
 // The view of what is running, what has happened, and what people and programs have done.
 import { h } from './dom.js'
 import { redraw, want } from './store.js'
-import { bytes, parseRate, shell, span } from './format.js'
-import { badge, bar, hintLine, table, timeAgo, whenLoaded } from './parts.js'
+import { bytes, parseRate, shell } from './format.js'
+import { badge, hintLine, table, timeAgo, whenLoaded } from './parts.js'
 import { asks, form } from './form.js'
-import { path } from './api.js'
 import { choose, query } from './list.js'
 import { heading } from './widgets.js'
 import { eventList, newest } from './events.js'
 import { auditLog } from './audit_log.js'
 import { may } from './roles.js'
 import { dialogButton } from './dialog.js'
+import { allTasks, taskTable } from './task_progress.js'
 
 /** pause offers to pause resyncs and scrubs, or to let them go on, and to remove a speed limit. */
 function pause(r) {
@@ -36,23 +36,9 @@ const limitButton = r => dialogButton('Limit resyncs', () => form({
   cli: f => `pmsapp resync limit ${shell(f.limit || 'MIB')}`,
 }))
 
-/** @type {(t: import('../api_types.js').Task) => any} */
-const cancelButton = t => asks({ text: `Cancel the ${t.title?.split(' ')[0]}`, key: `cancel-${t.id}`, title: `Cancel the ${t.title}`,
-  says: 'What the task has done so far stays.', change: { method: 'DELETE', path: path('tasks', t.id) }, cli: `pmsapp task cancel ${shell(t.id)}` })
-
-/** taskRow shows a task. */
-function taskRow(t) {
-  const title = t.title, runs = t.state === 'running'
-  const named = title[0].toUpperCase() + title.slice(1)
-  return { key: t.id, cells: [named, t.volume ? h('a', { href: `#/volumes/${encodeURIComponent(t.volume)}` }, t.volume) : '',
-    [badge(t.state === 'failed' || t.retrying || t.blocked ? 'bad' : 'busy', t.retrying ? 'retrying' : t.state), t.why ? hintLine(t.why) : ''],
-    t.total > 0 ? bar(named, t.done, t.total, `${bytes(t.done)} of ${bytes(t.total)}`) : '',
-    runs && t.eta_seconds >= 1 ? span(t.eta_seconds) : '', t.cancellable ? cancelButton(t) : ''] }
-}
-
 function running() {
-  const now = want('/v1/tasks?all=1')
-  return h('section', {}, h('header', {}, h('h2', {}, 'Running tasks'), pause(want('/v1/resync'))), whenLoaded(now, () => table('Running tasks', ['Task', 'Volume', 'State', 'Progress', 'Time left', ''], now.map(taskRow), 'No task is running.')))
+  const now = allTasks()
+  return h('section', {}, h('header', {}, h('h2', {}, 'Running tasks'), pause(want('/v1/resync'))), whenLoaded(now, () => taskTable(now)))
 }
 
 const changes = list => [table('Audit log', ['Time', 'User', 'Change', 'Result'], newest(list.filter(e => e.kind === 'command')).map(e => {

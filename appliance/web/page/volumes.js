@@ -19,7 +19,7 @@ import { classOf } from './pool_classes.js'
 import { keyFigures, stateOf } from './volume_columns.js'
 import { isActive, nameOf, volumeHref } from './volume_owners.js'
 import { ownerNote, suspensionNote } from './owner_guard.js'
-import { jobBar } from './backup_jobs.js'
+import { taskBar } from './task_progress.js'
 import { backupsOf } from './backup_list.js'
 import { guest } from './guest.js'
 import { ownWarnings } from './subject_warnings.js'
@@ -97,7 +97,7 @@ const importProgress = (v, { source, active, offset }) => card('Import', { icon:
   h('p', {}, 'If the import was interrupted, repeat its command, resume the upload, or delete the volume.'))
 
 /** @param {Volume} v */
-const unavailableNote = v => v.restoring ? h('section', {}, jobBar(v.restoring)) : [
+const unavailableNote = v => v.restoring ? h('section', {}, taskBar(v.restoring, `Restore of ${v.name}`)) : [
   v.reason && h('div', { class: 'note bad' }, v.reason, !v.served && [' ', h('a', { href: '#/repairs' }, 'What can be done')]),
   v.holding && h('p', { class: 'note bad' }, `I/O is paused: ${v.holding}`)]
 

@@ -72,3 +72,27 @@ func TestTasks(t *testing.T) {
 		}
 	}
 }
+
+func TestUpkeepIsDoneOnlyAfterALaterSuccess(t *testing.T) {
+	began := time.Unix(1.8e9, 0)
+
+	for _, job := range []catalog.JobKind{catalog.JobClean, catalog.JobLocks} {
+		r := catalog.Repository{ID: ids.ID{1}, Name: "usb"}
+		st := &catalog.State{Repositories: map[ids.ID]catalog.Repository{r.ID: r}}
+
+		listed := jobView{st, []jobs.Activity{{Repository: r.ID, Kind: job}}}.tasks()
+		if len(listed) != 1 || listed[0].Stop != nil {
+			t.Fatalf("expected one task that cannot be cancelled, got %+v", listed)
+		}
+
+		// The job has ended with its leader, or at an obstacle. So only the catalog is left.
+		for after, want := range map[time.Duration]task.State{-time.Hour: task.Failed, time.Second: api.TaskDone} {
+			r.Upkeep.Cleaned, r.Upkeep.Locked = began.Add(after), began.Add(after)
+			st.Repositories[r.ID] = r
+
+			if got := (jobView{st: st}).outcome(task.Ref{Key: listed[0].ID, Began: began}); got.State != want {
+				t.Errorf("expected the %s to be %s with a success after %v, got %+v", listed[0].Title, want, after, got)
+			}
+		}
+	}
+}

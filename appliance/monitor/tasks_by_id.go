@@ -140,6 +140,10 @@ func whyUnstoppable(kind task.Kind) string {
 		return "a part would have the old content, and a part the new; afterwards you can restore another snapshot"
 	case api.TaskRekey, api.TaskEncryption, api.TaskDiskEncryption:
 		return "some nodes would have changed, and others not"
+	case api.TaskSiteRestore:
+		return "it consists of the restores of its volumes, which can be cancelled one by one"
+	case api.TaskBackupDelete:
+		return "some of the backups may be gone already"
 	case api.TaskPromotion:
 		return "the other site may have given up its volumes already"
 	case api.TaskStandbyCopy:

@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
 func noQuorum(context.Context, catalog.Command) (catalog.Result, error) {
@@ -212,4 +213,27 @@ func TestFollowerAnswersForAnOlderLeaderOnlyIfItIsCurrent(t *testing.T) {
 			t.Errorf("expected an answer to be given: %t, got the error %v", isCurrent, err)
 		}
 	}
+}
+
+func TestSnapshotCopyIsAwaitedUnderTheNextLeader(t *testing.T) {
+	l := newLeaderWithClone(catalog.Version)
+	first := catalog.Place{Node: ids.Node{1}, Pool: ids.Pool{1}}
+	late := catalog.Place{Node: ids.Node{2}, Pool: ids.Pool{2}}
+	l.clone = catalog.Volume{ID: l.clone.ID, Name: "vm1", Replicas: []catalog.Place{first, late}}
+	l.st.Snapshots = map[ids.Volume][]catalog.Snapshot{l.clone.ID: {{CompleteIn: []ids.Pool{first.Pool}}}}
+
+	missed := []controller.MissedStatus{{Node: late.Node, Snapshots: 1, Left: -1, WaitsForSpace: true}}
+	l.Volumes = func(*catalog.State) []Volume { return []Volume{{Volume: l.clone, Missed: missed}} }
+	id := l.listedID(t)
+	l.expect(t, id, task.Waiting)
+
+	if err := l.cancel(t.Context(), "key", id); err == nil || !strings.Contains(err.Error(), "needs this copy") {
+		t.Errorf("expected the cancellation to be refused, got %v", err)
+	}
+
+	missed = nil // The next leader does not know yet what is missing.
+	l.expect(t, id, task.Running)
+
+	l.st.Snapshots[l.clone.ID][0].CompleteIn = []ids.Pool{first.Pool, late.Pool}
+	l.expect(t, id, api.TaskDone)
 }

@@ -327,6 +327,9 @@ func (s *script) request(cmd string, a []string) {
 	case "delete":
 		s.req++
 		s.step(DeleteVolume{Request: s.req, Volume: volumeID(a[0])})
+	case "giveup": // an admin gives a volume up
+		s.req++
+		s.step(CloseUnreachable{Request: s.req, Volume: volumeID(a[0])})
 	case "handover":
 		s.req++
 		ev := HandOver{Request: s.req}

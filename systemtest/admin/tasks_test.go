@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,21 +21,40 @@ type taskTrial struct {
 	kind    string
 	prepare []string // commands
 	begin   string   // a command that returns when the task has begun
-	// hold puts an obstacle in the task's way, or removes it. It is nil if the task ends before one could act.
+	// start begins the task in place of a command. Its id is then taken from the list.
+	start func()
+	// hold puts an obstacle in the task's way, or removes it. It is nil for the kinds in unheldTasks.
 	hold    func(on bool)
 	refusal string // why `task cancel` is refused; empty: it is not
 	retry   string // a command that ends the pause before the task's next attempt
 }
 
-// untriedTasks has the kinds that this site cannot begin. Their results come by the same mechanism.
-var untriedTasks = map[string]string{
-	api.TaskSnapshotCopy:   "no call begins it",
-	api.TaskBackupClean:    "no call begins it",
-	api.TaskBackupLocks:    "no call begins it",
-	api.TaskDiskEncryption: "it needs appliances that boot",
-	api.TaskUpdate:         "it needs appliances that boot",
-	api.TaskStandbyCopy:    "it needs two sites",
-	api.TaskPromotion:      "it needs two sites",
+// unheldTasks has the kinds that have no obstacle at this site, and so are not cancelled either.
+var unheldTasks = map[string]string{
+	api.TaskRestore:    "only a full pool holds a rollback up, which systemtest/fullpool does",
+	api.TaskEncryption: "the nodes connect again as soon as they have the setting",
+}
+
+// trialsElsewhere names the package and the test for each kind that this site cannot begin.
+var trialsElsewhere = map[string]string{
+	api.TaskSnapshotCopy:   "appliance/monitor TestSnapshotCopyIsAwaitedUnderTheNextLeader",
+	api.TaskBackupClean:    "appliance/backup TestUpkeepIsDoneOnlyAfterALaterSuccess",
+	api.TaskBackupLocks:    "appliance/backup TestUpkeepIsDoneOnlyAfterALaterSuccess",
+	api.TaskDiskEncryption: "appliance/storage/diskencryption TestTaskWaitsForAnAbsentNodeUnderEachLeader",
+	api.TaskUpdate:         "appliance/nodes/updates TestTaskOfAnUpdateHasItsResultUnderTheNextLeader",
+	api.TaskStandbyCopy:    "systemtest/standby TestCopyAndPromotionAreAwaitedAfterTheLeadersDeath",
+	api.TaskPromotion:      "systemtest/standby TestCopyAndPromotionAreAwaitedAfterTheLeadersDeath",
+}
+
+// hasTest reports whether an entry of trialsElsewhere exists.
+func hasTest(entry string) bool {
+	dir, name, _ := strings.Cut(entry, " ")
+	files, _ := filepath.Glob("../../" + dir + "/*_test.go") // The pattern is valid.
+
+	return slices.ContainsFunc(files, func(file string) bool {
+		text, _ := os.ReadFile(file)
+		return strings.Contains(string(text), "\nfunc "+name+"(t *testing.T) {")
+	})
 }
 
 func taskTrials(t *testing.T, s *testsite.Site) []taskTrial {
@@ -59,6 +79,35 @@ func taskTrials(t *testing.T, s *testsite.Site) []taskTrial {
 		}
 	}
 
+	behindBackup := func(on bool) {
+		pause(on)
+		if on {
+			s.Insist(backUp)
+		}
+	}
+
+	var joined int // the machine that has joined last
+	join := func() {
+		var err error
+		joined, err = s.Add()
+		s.Must(err)
+
+		token, err := s.Client().NewToken(s.Ctx, false)
+		s.Must(err)
+		s.Must(exec.CommandContext(s.Ctx, s.Binary, "join", token.Token, "--config", s.Nodes[joined].File).Run())
+	}
+	startJoined := func(on bool) {
+		if !on {
+			s.Must(s.Start(joined))
+		}
+	}
+	behindJoin := func(on bool) {
+		if on {
+			join()
+		}
+		startJoined(on)
+	}
+
 	return []taskTrial{
 		{kind: api.TaskScrub, begin: "volume scrub v", hold: pause},
 		{kind: api.TaskRestore, prepare: []string{"snapshot create v --name monday"},
@@ -73,13 +122,14 @@ func taskTrials(t *testing.T, s *testsite.Site) []taskTrial {
 		{kind: api.TaskBackup, prepare: []string{"node drain node1 --cancel", "backup create v --name first"},
 			begin: backUp, hold: unplug, retry: backUp},
 		{kind: api.TaskBackupCheck, begin: "backup verify --no-wait", hold: unplug, retry: backUp},
-		{kind: api.TaskBackupRestore, begin: "backup restore v first --as copy --no-wait"},
-		{kind: api.TaskBackupDelete, begin: "backup delete v first"},
-		{kind: api.TaskSiteRestore, prepare: []string{"volume delete v --purge"},
-			begin: "backup restore --all --from nas --no-wait"},
+		{kind: api.TaskBackupRestore, begin: "backup restore v first --as copy --no-wait", hold: pause},
+		{kind: api.TaskBackupDelete, begin: "backup delete v first", hold: behindBackup, refusal: "may be gone"},
+		{kind: api.TaskSiteRestore, prepare: []string{"backup create v --name last", "volume delete v --purge"},
+			begin: "backup restore --all --from nas --no-wait", hold: pause, refusal: "one by one"},
 		{kind: api.TaskMaintenance, begin: "node maintenance node3", hold: stayAway},
-		{kind: api.TaskRekey, begin: "cluster rekey --no-wait"},
 		{kind: api.TaskEncryption, begin: "encryption traffic off"},
+		{kind: api.TaskRekey, begin: "cluster rekey --no-wait", hold: behindJoin, refusal: "some nodes"},
+		{kind: api.TaskJoin, start: join, hold: startJoined},
 	}
 }
 
@@ -101,8 +151,12 @@ func TestEachKindOfTask(t *testing.T) {
 
 	trials := taskTrials(t, s)
 	for _, kind := range api.TaskKinds() {
-		if untriedTasks[kind] == "" && !slices.ContainsFunc(trials, func(x taskTrial) bool { return x.kind == kind }) {
-			t.Errorf("expected a trial for the kind %s", kind)
+		i := slices.IndexFunc(trials, func(x taskTrial) bool { return x.kind == kind })
+		if i < 0 && !hasTest(trialsElsewhere[kind]) {
+			t.Errorf("expected a trial for the kind %s, here or in trialsElsewhere", kind)
+		}
+		if i >= 0 && (trials[i].hold == nil) != (unheldTasks[kind] != "") {
+			t.Errorf("expected either an obstacle for the kind %s, or a reason in unheldTasks", kind)
 		}
 	}
 
@@ -139,7 +193,7 @@ func (x taskTrial) run(s *testsite.Site) {
 
 	leader := s.Index(s.AwaitStatus("a leader", testsite.AllVote).Leader)
 	s.Must(s.Kill(leader))
-	other := s.At(testsite.OnHost((leader + 1) % len(s.Nodes)))
+	other := s.At(testsite.OnHost((leader + 1) % 3))
 	other.Insist("task show", id)
 	s.Must(s.Start(leader))
 
@@ -167,6 +221,11 @@ func (x taskTrial) run(s *testsite.Site) {
 // beginTask returns the id that the command prints.
 func (x taskTrial) beginTask(s *testsite.Site) string {
 	s.T.Helper()
+	if x.start != nil {
+		x.start()
+		return listedTask(s, func(t api.Task) bool { return t.Kind == x.kind })
+	}
+
 	output := s.Insist(x.begin + " --yes --json")
 
 	var answer struct{ Task string }
@@ -176,6 +235,21 @@ func (x taskTrial) beginTask(s *testsite.Site) string {
 	}
 
 	return answer.Task
+}
+
+// listedTask waits until the leader lists a task that fits, and returns its id.
+func listedTask(s *testsite.Site, fits func(api.Task) bool) (id string) {
+	s.T.Helper()
+	s.Await("the task to be listed", func(ctx context.Context) (bool, error) {
+		all, err := s.Client().AllTasks(ctx)
+		if i := slices.IndexFunc(all, fits); i >= 0 {
+			id = all[i].ID
+		}
+
+		return id != "", err
+	})
+
+	return id
 }
 
 func expectRollbackInLogs(s *testsite.Site) {
@@ -228,4 +302,46 @@ func TestIntendedWorkIsListed(t *testing.T) {
 	s.Refuses("rebuild of a replica of v has not ended", "cluster wait --for 2s")
 	s.Run("volume replica add v --node node2")
 	s.Run("task wait", all[0].ID)
+}
+
+func TestRestoreOfFilesOutlastsItsLeaderAndKeepsNewerFiles(t *testing.T) {
+	s := newOfficeSite(t, 3, "node1,node2")
+	added, err := s.Client().AddRepository(s.Ctx, api.NewRepository{Name: "nas", Address: t.TempDir(), Node: "node3"})
+	s.Must(err)
+	s.Succeeds(s.Client().ConfirmSheet(s.Ctx, "nas", added.Sheet.Passphrase))
+	s.writePage("letter", 0, "old letter")
+	s.writePage("plan", 0, "old plan")
+	s.Insist("backup create office --name first")
+
+	for _, plan := range []string{"old plan", "newest plan"} {
+		s.writePage("letter", 0, "ruined")
+		s.writePage("plan", 0, "ruined")
+		s.Insist("resync pause")
+
+		client := s.Command(s.Ctx, "backup restore office first --into office --yes")
+		s.Must(client.Start())
+		id := listedTask(s.Site, func(t api.Task) bool { return t.Kind == api.TaskRestore && t.Total > 0 })
+		s.Must(client.Process.Kill())
+		_ = client.Wait() // It was killed.
+
+		if plan != "old plan" {
+			s.writePage("plan", 0, plan)
+		}
+		s.Refuses("cannot be cancelled", "task cancel", id)
+
+		leader := s.Index(s.leader())
+		s.Must(s.Kill(leader))
+		other := s.At(testsite.OnHost((leader + 1) % 3))
+		other.Insist("resync resume")
+		s.Must(s.Start(leader))
+
+		if plan == "old plan" {
+			other.Run("task wait", id)
+		} else {
+			other.Refuses("clients were using 1 file", "task wait", id)
+		}
+		s.AwaitHealthy()
+		s.expectFile("letter", imagePage("old letter"))
+		s.expectFile("plan", imagePage(plan))
+	}
 }

@@ -108,6 +108,7 @@ func (s *site) call(x step, accepted []api.HarmKind) (refusal *api.Error) {
 			return false, err
 		}
 
+		s.carriedOut = append(s.carriedOut, keyedStep{x, key, accepted})
 		refusal, key = nil, api.NewRequest()
 		awaited := prefix + "." + x.options["until"]
 		delete(s.values, awaited)
@@ -117,6 +118,27 @@ func (s *site) call(x step, accepted []api.HarmKind) (refusal *api.Error) {
 	})
 
 	return refusal
+}
+
+// keyedStep is a call that has succeeded.
+type keyedStep struct {
+	step
+	key      string
+	accepted []api.HarmKind
+}
+
+// repeatLate repeats the calls of a trial, whose objects are gone by now. None may get status 500.
+func (s *site) repeatLate() {
+	for _, x := range s.carriedOut {
+		if x.has("hands-over") { // Each call of a drill makes a leader fail.
+			continue
+		}
+
+		status, text, _ := s.send(s.Ctx, x.step, x.key, x.accepted) // A trial may have stopped the standby.
+		if status == http.StatusInternalServerError {
+			s.T.Errorf("expected the first outcome or a refusal when %s is repeated, got %s", x.step, text)
+		}
+	}
 }
 
 func (s *site) send(ctx context.Context, x step, key string, accepted []api.HarmKind) (int, string, error) {

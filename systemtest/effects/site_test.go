@@ -47,6 +47,7 @@ type site struct {
 	latest     *measurement // nil if a step has been taken since
 	cutOff     []string     // the hosts whose last attempt to write has failed
 	namedHosts []string     // by the refusals of the present call
+	carriedOut []keyedStep  // in the present trial
 	isSpent    bool         // the next trial needs another site
 	report     func(finding string)
 }
@@ -228,6 +229,7 @@ func (s *site) closeHostsExcept(names []string) {
 // run runs a trial, and reports what it finds.
 func (s *site) run(t *testing.T, x trial, report func(finding string)) {
 	s.Site, s.random, s.report = s.For(t), randomFor(t, x), report
+	s.carriedOut = nil
 	s.values["new"] = strings.ReplaceAll(x.name, " ", "-")
 
 	if leader := s.status().Leader; leader != "node1" && leader != "node2" {
@@ -261,6 +263,7 @@ func (s *site) cleanUp(after trial) {
 		}
 	}
 
+	s.repeatLate()
 	s.latest = new(s.measure(s.settle()))
 
 	if left := s.firstState.lossesIn(*s.latest); len(left) > 0 {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,6 +36,10 @@ func (o office) runsShownCommand(node int, input string) string {
 // runsOn gives a command to a shell on the machine of a node. The test stands in for systemd, and for the usual paths.
 func (o office) runsOn(node int, command, input string) string {
 	o.t.Helper()
+
+	if !slices.ContainsFunc(linesOfGuides, func(l shownLine) bool { return l.isFor(command) }) {
+		o.t.Errorf("expected %q in linesOfGuides", command)
+	}
 
 	switch command {
 	case "systemctl stop pmsapp":

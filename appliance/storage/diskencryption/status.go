@@ -16,9 +16,12 @@ import (
 
 func (m *Manager) registerTasks(r *subject.Registry) {
 	r.AddTasks(m.Tasks)
-	r.AddOutcome(api.TaskDiskEncryption, func(st *catalog.State, _ task.Ref) task.Task {
-		return task.Of(st.DiskEncryption.IsOn(), false)
-	})
+	r.AddOutcome(api.TaskDiskEncryption, outcome)
+}
+
+// outcome is the task.Outcome of the encryption. Tasks lists it for as long as the catalog shows any work.
+func outcome(st *catalog.State, _ task.Ref) task.Task {
+	return task.Of(st.DiskEncryption.IsOn(), false)
 }
 
 // Status describes the disk encryption of the cluster and of each node. It returns nil for a cluster without

@@ -1,0 +1,34 @@
+package diskencryption
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// The task is done when it is not listed, so each node that may lead next has to list it.
+func TestTaskWaitsForAnAbsentNodeUnderEachLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 4)
+		w.Nodes[1].Kill()
+		w.Do(catalog.RemoveNode{Node: w.Nodes[4].Self()})
+		w.run()
+
+		for i, m := range w.machines[:4] {
+			if all := m.manager.Tasks(w.State()); len(all) != 1 || all[0].Ended || all[0].Stop != nil {
+				t.Errorf("expected machine %d to list a task that cannot be cancelled, got %+v", i, all)
+			}
+		}
+
+		w.Nodes[1].Revive()
+		w.finish()
+
+		all := w.machines[2].manager.Tasks(w.State())
+		if got := outcome(w.State(), task.Ref{}); len(all) > 0 || got.State != api.TaskDone {
+			t.Errorf("expected the task to be done, got %+v and %+v", all, got)
+		}
+	})
+}

@@ -3,41 +3,49 @@ package standby
 import (
 	"regexp"
 	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
 func TestCopyAndPromotionAreAwaitedAfterTheLeadersDeath(t *testing.T) {
 	t.Parallel()
-	if !isolate(t) {
+	if !isolate(t, "qemu-io") {
 		return
 	}
 
 	s := newSites(t, poolInMemory)
 	s.forwardAPIs()
-	s.office.insist("", "volume create vm1 --size 4M")
+	s.office.insist("", "volume create %s --size %d %s", originals.luns[0], lunSize, forHosts)
 	s.office.awaitInSync()
+	s.office.writeNoise(new(content), 0, 0, "1111")
 
-	// The standby's only node is killed while the task is held up.
-	awaitAfterDeath := func(kind, begun, refusal string) {
-		id := regexp.MustCompile(kind + `-\d+`).FindString(begun)
-		s.home.refuses(" goes on", "task wait --for 300ms %s", id)
-		s.home.refuses(refusal, "task cancel %s", id)
-
+	// The standby has only one node, which is therefore its leader.
+	awaitAfterDeath := func(id string) {
 		s.home.killAll()
+		s.line.repair()
 		s.home.Must(s.home.Start(0))
-		s.home.insist("", "resync resume")
+		s.home.insist("", "task show %s", id)
 		s.home.run("task wait %s", id)
 	}
 
-	s.home.insist("", "resync pause")
+	s.line.breakAfter(2 * mib)
 	invitation := s.office.run("standby invite --every 1m %s", s.office.addressFlag())
-	awaitAfterDeath("standby-copy", s.home.insist(invitation, "standby pair --yes --json"), "sites are paired")
-	if point := s.home.newestPoint(); !point.Whole {
-		t.Errorf("expected a whole recovery point when the copy is done, got %+v", point)
+	id := regexp.MustCompile(`standby-copy-\d+`).FindString(s.home.insist(invitation, "standby pair --yes --json"))
+	s.home.refuses(" goes on", "task wait --for 2s %s", id)
+	s.home.refuses("sites are paired", "task cancel %s", id)
+
+	awaitAfterDeath(id)
+	if pair, err := s.home.Client().Standby(s.home.Ctx); err != nil || pair.WholePoint.IsZero() {
+		t.Errorf("expected a whole recovery point when the copy is done, got %+v and %v", pair, err)
 	}
 
-	s.home.insist("", "resync pause")
 	s.office.insist("", "standby demote --yes")
 	begun := s.home.insist("", "standby promote --yes --no-wait --json %s", s.home.addressFlag())
-	awaitAfterDeath("promotion", begun, "may have given up")
-	s.home.run("volume show vm1")
+	id = regexp.MustCompile(`promotion-\d+`).FindString(begun)
+	s.home.refuses("the promotion", "task cancel %s", id) // It may have ended already.
+
+	awaitAfterDeath(id)
+	if pair, err := s.home.Client().Standby(s.home.Ctx); err != nil || pair.Role != api.SitePrimary {
+		t.Errorf("expected the site to be the primary when the promotion is done, got %+v and %v", pair, err)
+	}
 }

@@ -43,8 +43,8 @@ var linesOfGuides = []shownLine{
 }
 
 // offeredLine matches the ways in which the code of a guide offers a line. Its group is the line's beginning.
-var offeredLine = regexp.MustCompile(`(?:\bline\(|'line' }, h\('code', {}, |\['[A-Z][^']*[:.]', |typeOn\([\w.]+, |` +
-	`StopCommand\(\) string {\s+return )["'` + "`" + `]?([a-z][^"'` + "`" + `$,()]*)`)
+var offeredLine = regexp.MustCompile(`(?:\bline\(|'line' }, h\('code', {}, |\['[A-Z][^']*[:.]', ['\x60]|` +
+	`typeOn\([\w.]+, |StopCommand\(\) string {\s+return )["'\x60]?([a-z][^"'\x60$,()]*)`)
 
 func readAll(t *testing.T, patterns ...string) string {
 	var all strings.Builder

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/filetree"
@@ -64,8 +65,11 @@ type segment struct {
 	vol   int64
 }
 
-// maxSegments is more than the number of extents that a read or write of nfs3.MaxIO bytes can touch.
-const maxSegments = nfs3.MaxIO/filetree.Block + 2
+// allExtents returns the extents of a file that overlap the range [lo, hi). A merged write may be longer than any
+// call, so there is no fixed limit.
+func allExtents(t *filetree.Tree, ino uint64, lo, hi int64) []filetree.Span {
+	return t.Extents(ino, lo, hi, math.MaxInt)
+}
 
 // Read implements nfs.Share. It looks up the file's extents in the tree, and then reads them from the device. Before it
 // replies, this node must confirm that it still serves the share (invariant 11, no stale answers). The device reads
@@ -118,7 +122,7 @@ func mapSegments(t *filetree.Tree, ino uint64, off int64, n int) (all []segment)
 		}
 	}
 	if n > 0 {
-		for _, x := range t.Extents(ino, off, off+int64(n), maxSegments) {
+		for _, x := range allExtents(t, ino, off, off+int64(n)) {
 			hole(int(max(x.File-off, 0)))
 			m := int(min(x.File+x.Len-off, int64(n))) - at
 			all = append(all, segment{at, m, x.Vol + off + int64(at) - x.File})

@@ -161,7 +161,7 @@ func TestSmallFilesLeaveContiguousSpaceForLargeWrites(t *testing.T) {
 		}
 
 		large := s.store("large", poolUnit)
-		if got := s.w.now().Extents(large.Ino, 0, poolUnit, maxSegments); len(got) > 2 {
+		if got := allExtents(s.w.now(), large.Ino, 0, poolUnit); len(got) > 2 {
 			t.Errorf("a write of 1 MiB got %d extents, want at most 2", len(got))
 		}
 

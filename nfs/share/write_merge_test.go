@@ -75,6 +75,51 @@ func TestUnalignedStreamHasTheRateOfAnAlignedOne(t *testing.T) {
 	}
 }
 
+func TestMergedWriteReplacesEveryExtentOfAFragmentedFile(t *testing.T) {
+	const size, length, shift = 64 << 10, 6 << 20, 512
+
+	for name, content := range map[string][]byte{"zeros": make([]byte, length), "data": nonZero(length)} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w, s, r, _ := fixture(t, 64<<20)
+				fragment(t, s, r, length+(1<<20))
+
+				w.delay.Store(int64(mergeDelay))
+				timeStream(t, s, r, shift, content, size)
+				w.delay.Store(0)
+
+				for off := 0; off < length; off += 1 << 20 {
+					if !bytes.Equal(read(t, s, r, int64(shift+off), 1<<20), content[off:][:1<<20]) {
+						t.Fatalf("the MiB at %d differs from what was written", off)
+					}
+				}
+			})
+		})
+	}
+}
+
+// fragment fills a file with data, of which each block is an extent of its own.
+func fragment(t *testing.T, s *Share, r nfs.Ref, length int64) {
+	data := bytes.Repeat([]byte{0xee}, 1<<20)
+	for off := int64(0); off < length; off += int64(len(data)) {
+		write(t, s, r, off, data)
+	}
+
+	for off := int64(0); off < length; off += 2 * filetree.Block {
+		span := within(s.cfg.Catalog.Tree().Extents(r.Ino, off, off+1, 1)[0], off, off+filetree.Block)
+		_, err := s.commitOps(t.Context(), filetree.Op{Kind: filetree.PunchHoles, Ino: r.Ino, Spans: []filetree.Span{span}})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		write(t, s, r, off, data[:filetree.Block])
+	}
+
+	if got := len(s.cfg.Catalog.Tree().Extents(r.Ino, 0, length, 1<<20)); int64(got) < length/filetree.Block*3/4 {
+		t.Fatalf("the file has %d extents, want about one for each block", got)
+	}
+}
+
 // lockBench has the writes of 4 KiB to a file, from offset 1 on, which all end with errBench.
 type lockBench struct {
 	lock    fileRangeLock

@@ -96,7 +96,7 @@ func (s *Share) spansToPunch(f *fileState, zeros []fileRange) (spans []filetree.
 			continue
 		}
 
-		for _, extent := range t.Extents(f.ino, lo, hi, maxSegments) {
+		for _, extent := range allExtents(t, f.ino, lo, hi) {
 			span := within(extent, max(extent.File, lo), min(extent.File+extent.Len, hi))
 			// A later write would still find a pending extent, and put its data into the freed space.
 			if !f.overlapsPending(span) {

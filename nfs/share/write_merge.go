@@ -63,6 +63,10 @@ func (g *fileRangeLock) enterWrite(w *queuedWrite) *mergedWrite {
 	defer g.mu.Unlock()
 
 	p := &lockedRange{fileRange{w.bytes.lo &^ (filetree.Block - 1), roundUp(w.bytes.hi)}, w}
+	if g.continuesUnaligned(w) {
+		p.lo -= filetree.Block
+	}
+
 	g.queue = append(g.queue, p)
 	for _, m := range g.gathering {
 		g.gather(m)
@@ -87,6 +91,18 @@ func (g *fileRangeLock) enterWrite(w *queuedWrite) *mergedWrite {
 	}
 
 	return w.head
+}
+
+// continuesUnaligned tells whether w belongs to an unaligned stream, although it begins at a block. It then waits for
+// the write before it like the others, or the stream would fall into two halves. The caller holds mu.
+func (g *fileRangeLock) continuesUnaligned(w *queuedWrite) bool {
+	if w.bytes.lo%filetree.Block != 0 || w.isAligned() {
+		return false
+	}
+
+	return slices.ContainsFunc(g.queue, func(p *lockedRange) bool {
+		return p.write != nil && p.write.bytes.hi == w.bytes.lo && !p.write.isAligned()
+	})
 }
 
 // awaitAdjacent merges adjacent writes into m until no more are expected. The caller holds mu.

@@ -149,6 +149,10 @@ func (c *Core) admitRequest(q *request) {
 		lo: q.off &^ (phys - 1), hi: (q.off + q.len + phys - 1) &^ (phys - 1),
 		exclusive: q.op != readOp && q.op != mapOp, order: q.arrival, req: q,
 	}
+	if c.continuesUnaligned(q) {
+		q.span.lo -= phys
+	}
+
 	q.locked = true
 	c.rangeLocks.add(&q.span)
 	if q.span.blockers == 0 {

@@ -38,6 +38,23 @@ func (c *Core) mayFollow(head, q *request) bool {
 
 func (c *Core) maxMerged() int64 { return c.Geometry().MaxLen }
 
+// isAligned tells whether a request covers whole blocks.
+func (c *Core) isAligned(q *request) bool { return (q.off|q.len)&int64(c.p.Physical-1) == 0 }
+
+// continuesUnaligned tells whether a new write belongs to an unaligned stream, although it begins at a block. It then
+// waits for the write before it like the others, or the stream would fall into two halves.
+func (c *Core) continuesUnaligned(q *request) bool {
+	if q.span.lo != q.off || c.isAligned(q) || !c.mayMerge(q) {
+		return false
+	}
+
+	return c.rangeLocks.anyOverlapping(q.off-1, q.off, func(s *rangeLock) bool {
+		before := s.req
+
+		return before != nil && before.op == writeOp && before.off+before.len == q.off && !c.isAligned(before)
+	})
+}
+
 // mergeGranted is called when a request has got its lock. It returns true if the request is not to begin now, because
 // it has become a follower, or waits for some.
 func (c *Core) mergeGranted(q *request) (waits bool) {
@@ -48,8 +65,7 @@ func (c *Core) mergeGranted(q *request) (waits bool) {
 		}
 	}
 
-	isAligned := q.span.hi-q.span.lo == q.len
-	if isAligned || !c.mayMerge(q) {
+	if c.isAligned(q) || !c.mayMerge(q) {
 		return false
 	}
 
@@ -116,6 +132,7 @@ func (c *Core) addFollower(head, q *request) {
 
 	head.off, head.len = min(head.off, q.off), head.len+q.len
 	head.fua = head.fua || q.fua
+	head.received = max(head.received, q.received) // An earlier confirmation does not cover the follower.
 	head.merge.followers = append(head.merge.followers, q)
 	head.merge.isTraced = head.merge.isTraced || q.trace != nil
 	head.merge.wait.Extend(c.now)

@@ -98,7 +98,7 @@ func (b *mergeBench) expectWrites(t *testing.T, want ...int64) {
 func TestUnalignedStreamsHaveTheRateOfAlignedOnes(t *testing.T) {
 	for _, c := range []struct{ streams, depth, sectors, percent int64 }{
 		{1, 1, 64, 99}, {1, 2, 64, 80}, {1, 32, 64, 90}, {1, 32, 1, 80}, {4, 8, 8, 80}, {1, 32, 128, 90},
-		{1, 8, 15, 50}, // Each eighth write begins at a block, and so does not wait to be merged.
+		{1, 8, 15, 80}, {1, 16, 3, 80}, // Each eighth write begins at a block.
 	} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			onMergeBench(t, func(t *testing.T, b *mergeBench) {
@@ -112,6 +112,7 @@ func TestUnalignedStreamsHaveTheRateOfAlignedOnes(t *testing.T) {
 				all.Wait()
 
 				percent := int64(100 * rounds * mergeDelay / time.Since(began))
+				t.Logf("%d %% of the rate of aligned writes", percent)
 				if percent < c.percent {
 					t.Errorf("got %d %% of the rate of aligned writes, want at least %d %%", percent, c.percent)
 				}
@@ -165,6 +166,20 @@ func TestFUAOfOneMergedWriteHoldsForAll(t *testing.T) {
 		b.m.withCore(func(c *Core) {
 			if q := c.reqs.head; len(q.merge.followers) != 2 || !q.fua {
 				t.Errorf("got %d followers and FUA %v, want 2 and true", len(q.merge.followers), q.fua)
+			}
+		})
+		b.expectWrites(t, 1, 3)
+	})
+}
+
+func TestConfirmationOfAMergedWriteBeginsAfterItsLastArrival(t *testing.T) {
+	onMergeBench(t, func(t *testing.T, b *mergeBench) {
+		b.submitRow(4, func(int64, *block.Request) {})
+		time.Sleep(2*mergeDelay - time.Millisecond)
+
+		b.m.withCore(func(c *Core) {
+			if got := c.reqs.head.received; got != c.arrival {
+				t.Errorf("a confirmation has to cover arrival %d, want the last one, %d", got, c.arrival)
 			}
 		})
 		b.expectWrites(t, 1, 3)

@@ -14,6 +14,9 @@ func (c *Core) SetHold(d time.Duration) {
 	}
 	for q := c.reqs.head; q != nil; q = q.next {
 		q.deadline += d - c.t.Hold
+		for _, follower := range q.merge.followers {
+			follower.deadline += d - c.t.Hold
+		}
 	}
 	c.t.Hold = d
 	c.expireRequests()

@@ -3,6 +3,7 @@ package diskqueue
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,6 +22,8 @@ const (
 	leastCost, maxShort = 8 << 10, 64 << 10
 	// leastShare is how many bytes each flow may have in flight, whatever the others have.
 	leastShare = 128 << 10
+	// leastStep is the lowest result of LongestStep, and divides all others.
+	leastStep = 1 << 20
 )
 
 type flowKind uint8
@@ -166,6 +169,20 @@ func (q *Queue) EndTurn(turn Turn) peer.DiskWait {
 	t.admitAndUnlock(now)
 
 	return wait
+}
+
+// LongestStep returns how many bytes a volume may copy at once outside of any command. Work that holds locks cannot wait
+// for a turn, so it goes in steps, between which the commands of other volumes reach the disk.
+func (q *Queue) LongestStep(v ids.Volume) int64 {
+	t, now := &q.turns, q.Now()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	if !t.isShared(v, now, sharedFor) {
+		return math.MaxInt64
+	}
+
+	return max(t.limit.bytes/4/leastStep, 1) * leastStep // A step reads and writes, and leaves half of the limit.
 }
 
 // arrive returns the turn that a command asks for. The callers of this method and of those below hold mu.

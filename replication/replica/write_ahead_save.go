@@ -33,7 +33,7 @@ func (r *replica) saveAhead(windows []stream.Window, releaseFlush func()) error 
 	if toCopy > longCopy {
 		releaseFlush()
 	}
-	if l.SaveAhead(block.Union(list)...) == nil {
+	if r.saveInSteps(l, block.Union(list), toCopy) == nil {
 		return nil
 	}
 
@@ -43,6 +43,26 @@ func (r *replica) saveAhead(windows []stream.Window, releaseFlush func()) error 
 	}
 
 	return err
+}
+
+// saveInSteps saves a sorted list of chunks, which have toCopy bytes of data. If other volumes use the disk, they get it
+// between the steps.
+func (r *replica) saveInSteps(l *undo.Logs, list []undo.Range, toCopy int64) error {
+	longest := r.snapshots.maintainer.pool.queue.LongestStep(r.spec.Volume)
+	if toCopy <= longest {
+		return l.SaveAhead(list...)
+	}
+
+	for len(list) > 0 {
+		step := block.FirstBytes(list, longest)
+		if err := l.SaveAhead(step...); err != nil {
+			return err
+		}
+
+		list = block.Subtract(list, step)
+	}
+
+	return nil
 }
 
 // chunksToSaveAhead returns the chunks of a window that are worth saving, and about how many bytes of data they have.

@@ -52,8 +52,8 @@ func (r *replica) batchable(c *peer.Call, p *pool) bool {
 	if c.Kind != peer.Write || c.Repair || c.KeepReserve || c.Len > maxBatched {
 		return false
 	}
-	if (c.Off|c.Len)%sumBlock != 0 { // A batch reads their partial blocks one after the other.
-		return c.Len > maxShort && p.window.IsSlow()
+	if (c.Off|c.Len)%sumBlock != 0 { // Each needs a goroutine, so a batch saves them only flushes.
+		return p.window.IsSlow()
 	}
 
 	return (r.batched.Load() && !p.aioQueues.IsExhausted.Load()) || p.window.IsSlow()

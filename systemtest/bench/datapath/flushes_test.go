@@ -57,6 +57,8 @@ type streamCase struct {
 	pool     string
 	isMemory bool // the durability of the volume
 	intoData bool // the range has data, or the clone's source has some there
+
+	isScattered bool // each write covers only the first half of its place
 }
 
 func (c streamCase) String() string {
@@ -198,6 +200,7 @@ func TestUnalignedWritesInFlightShareTheirFlushes(t *testing.T) {
 	content := bytes.Repeat([]byte{0x5a}, 1<<20)
 
 	for _, c := range []streamCase{
+		{name: "scattered", intoData: true, pool: devicePool, isScattered: true},
 		{name: "plain", intoData: true, pool: devicePool},
 		{name: "plain", intoData: true, pool: directoryPool},
 		{name: "snapshot", hasSnapshot: true, pool: devicePool},
@@ -212,13 +215,18 @@ func TestUnalignedWritesInFlightShareTheirFlushes(t *testing.T) {
 				s := newCountedSite(t, c.pool)
 				write, free := c.prepare(s, content), make(chan struct{}, depth)
 
+				length := c.size
+				if c.isScattered {
+					length /= 2
+				}
+
 				s.disk.flushTime.Store(int64(5 * time.Millisecond))
 				flushes := s.flushesOf(func() {
 					var all sync.WaitGroup
 					for i := range c.writes {
 						free <- struct{}{}
 						all.Go(func() {
-							if err := write(c.shift+i*c.size, content[:c.size]); err != nil {
+							if err := write(c.shift+i*c.size, content[:length]); err != nil {
 								t.Error(err)
 							}
 							<-free

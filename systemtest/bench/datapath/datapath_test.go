@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"runtime"
 	"runtime/debug"
@@ -210,6 +211,8 @@ type load struct {
 	free chan *initiator.Command // the commands that have ended
 	next func() int64            // returns the offset of the next command; nil: random offsets
 	rnd  *rand.Rand
+
+	ended []*initiator.Command // the memory of awaitAll
 }
 
 func (x *path) load(k kind) *load {
@@ -241,11 +244,21 @@ func (l *load) run(t testing.TB, n int) {
 	for range n {
 		l.x.submit(t, l)
 	}
-	for range l.k.depth { // wait for the remaining commands
-		c := <-l.free
+
+	for _, c := range l.awaitAll() {
 		l.check(t, c)
-		defer func() { l.free <- c }()
+		l.free <- c
 	}
+}
+
+// awaitAll takes all commands from the channel free. The result is valid until the next call.
+func (l *load) awaitAll() []*initiator.Command {
+	l.ended = l.ended[:0]
+	for range l.k.depth {
+		l.ended = append(l.ended, <-l.free)
+	}
+
+	return l.ended
 }
 
 func (l *load) check(t testing.TB, c *initiator.Command) {
@@ -277,10 +290,12 @@ func (x *path) fill(t testing.TB) {
 	}
 }
 
-// TestAllocations: a READ or WRITE allocates no memory anywhere once the path is warm. Timers, the clearing of
-// write-intent bits and the like still allocate, but not for each command. So the limit is not 0, but far below one
-// allocation for each command.
+// TestAllocations: a READ or WRITE allocates no memory anywhere once the path is warm. Timers and the clearing of
+// write-intent bits do allocate, and the more for each command the slower the machine is. But they miss some short
+// bursts, whereas an allocation of the commands is in each. So the burst with the fewest allocations counts.
 func TestAllocations(t *testing.T) {
+	const most, bursts = 0.25, 500
+
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // the garbage collector would empty the pools of buffers
 	for replicas := 1; replicas <= 2; replicas++ {
 		x := open(t, replicas, small, 1<<20, mirror.Tunables{})
@@ -288,21 +303,15 @@ func TestAllocations(t *testing.T) {
 		for _, k := range kinds() {
 			l := x.load(k)
 			l.next = l.scatteredOffset
-			n, most := 2000, 0.25
-			if k.bytes > 4096 { // More timers fire for each of these slower commands.
-				n, most = 400, 0.5
-			}
-			l.run(t, n) // warm up
-			best := 1e9
-			for range 3 { // other goroutines may allocate meanwhile
+
+			n, best, tried := max(k.depth, 8), math.Inf(1), 0
+			for ; tried < bursts && best >= most; tried++ {
 				best = min(best, mallocs(func() { l.run(t, n) })/float64(n))
-				if best <= most {
-					break
-				}
 			}
-			t.Logf("%d replicas, %v: %.3f allocations for a command", replicas, k, best)
-			if best > most {
-				t.Errorf("%d replicas, %v: %.2f allocations for a command, at most %v", replicas, k, best, most)
+
+			t.Logf("%d replicas, %v: %.3f allocations for a command after %d bursts", replicas, k, best, tried)
+			if best >= most {
+				t.Errorf("%d replicas, %v: %.2f allocations for a command, want fewer than %v", replicas, k, best, most)
 			}
 		}
 	}
@@ -330,7 +339,11 @@ func BenchmarkPath(b *testing.B) {
 				b.SetBytes(int64(k.bytes))
 				b.ReportAllocs()
 				b.ResetTimer()
+
+				_, before := usage(b)
 				l.run(b, b.N)
+				_, after := usage(b)
+				b.ReportMetric(float64((after-before).Microseconds())/float64(b.N), "cpu-us/op")
 			})
 		}
 	}

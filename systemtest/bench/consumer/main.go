@@ -34,6 +34,8 @@ var cases = []struct {
 	{"new-data", wholeDisks, countNewData},
 	{"streams", wholeDisks, countStreams(deviceStreams)},
 	{"streams-directory", directories, countStreams(directoryStreams)},
+	{"unaligned", wholeDisks, countUnaligned},
+	{"discard", wholeDisks, countDiscard},
 	{"quiet-guest", wholeDisks, countQuietGuest},
 	{"trace-postgres", wholeDisks, countTrace("postgres", 1.3)},
 	{"trace-sqlite", wholeDisks, countTrace("sqlite", 1.8)},

@@ -94,7 +94,8 @@ func (d *Disk) Connect(ctx context.Context) error {
 	}
 	d.sessions = append(d.sessions, session)
 	for range 10 { // the first commands report unit attentions
-		c := d.command(session, []byte{0, 0, 0, 0, 0, 0}, nil)
+		c := &initiator.Command{CDB: []byte{0, 0, 0, 0, 0, 0}}
+		d.await(session, c)
 		if c.Err == nil && c.Status == initiator.StatusGood {
 			return nil
 		}
@@ -109,6 +110,41 @@ func (d *Disk) WriteAt(b []byte, off int64) (int, error) {
 		return 0, err
 	}
 	return len(b), nil
+}
+
+// ReadAt implements io.ReaderAt, with the limits of WriteAt.
+func (d *Disk) ReadAt(b []byte, off int64) (int, error) {
+	cdb := make([]byte, 16)
+	cdb[0] = 0x88 // READ (16)
+	binary.BigEndian.PutUint64(cdb[2:], uint64(off/512))
+	binary.BigEndian.PutUint32(cdb[10:], uint32(len(b)/512))
+
+	if err := d.execute("READ", &initiator.Command{CDB: cdb, DataIn: b}); err != nil {
+		return 0, err
+	}
+
+	return len(b), nil
+}
+
+// Unmap discards a range by one command. Connect must have been called.
+func (d *Disk) Unmap(off, n int64) error {
+	list := make([]byte, 24) // SBC-4 5.32.2, with one descriptor
+	binary.BigEndian.PutUint16(list, 22)
+	binary.BigEndian.PutUint16(list[2:], 16)
+	binary.BigEndian.PutUint64(list[8:], uint64(off/512))
+	binary.BigEndian.PutUint32(list[16:], uint32(n/512))
+
+	return d.execute("UNMAP", &initiator.Command{CDB: []byte{0: 0x42, 8: byte(len(list)), 9: 0}, DataOut: list})
+}
+
+// execute runs a command in the first session, and returns an error unless it succeeds.
+func (d *Disk) execute(name string, c *initiator.Command) error {
+	d.await(d.sessions[0], c)
+	if c.Err != nil || c.Status != initiator.StatusGood {
+		return fmt.Errorf("%s: %v, status %#x, sense %x", name, c.Err, c.Status, c.Sense)
+	}
+
+	return nil
 }
 
 // Write is a write of whole blocks, and of at most 1 MiB.
@@ -154,11 +190,11 @@ func (d *Disk) Close() {
 	d.sessions = nil
 }
 
-func (d *Disk) command(session *initiator.Session, cdb, data []byte) *initiator.Command {
+// await sends a command to the LUN, and waits for its end.
+func (d *Disk) await(session *initiator.Session, c *initiator.Command) {
 	ended := make(chan struct{})
-	c := &initiator.Command{LUN: uint64(d.LUN) << 48, CDB: cdb, DataOut: data,
-		Done: func(*initiator.Command) { close(ended) }}
+	c.LUN, c.Done = uint64(d.LUN)<<48, func(*initiator.Command) { close(ended) }
+
 	session.Submit(c)
 	<-ended
-	return c
 }

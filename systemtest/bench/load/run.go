@@ -20,6 +20,8 @@ type Case struct {
 	Depth    int // the number of commands under way in each session
 	Random   bool
 	Sessions int // 0 means 1
+	// Shift is added to each offset, in bytes. It is a multiple of 512, so that commands can be unaligned.
+	Shift int64
 	// Office makes the sessions work like the guests of an office: three of ten commands write, and the sessions have
 	// the depths from 1 to Depth.
 	Office bool
@@ -135,9 +137,9 @@ func (r *run) prepare(s *slot) bool {
 	var off int64
 	switch {
 	case r.c.Random:
-		off = r.random.Int64N(r.d.Size/int64(r.c.Bytes)) * int64(r.c.Bytes)
+		off = r.random.Int64N((r.d.Size-r.c.Shift)/int64(r.c.Bytes)) * int64(r.c.Bytes)
 	default:
-		if r.off+int64(r.c.Bytes) > r.d.Size {
+		if r.c.Shift+r.off+int64(r.c.Bytes) > r.d.Size {
 			if r.length == 0 {
 				return false
 			}
@@ -146,6 +148,7 @@ func (r *run) prepare(s *slot) bool {
 		off = r.off
 		r.off += int64(r.c.Bytes)
 	}
+	off += r.c.Shift
 	r.sent++
 	cdb := s.cmd.CDB
 	cdb[0], s.cmd.DataIn, s.cmd.DataOut = 0x88, s.buf, nil // READ (16)

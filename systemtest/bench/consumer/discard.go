@@ -1,0 +1,72 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/systemtest/bench/load"
+)
+
+// countDiscard discards data that a snapshot holds, and counts how much the disks write during each write of another
+// guest. The volume must then read as zeros, and the snapshot as before.
+func countDiscard(ctx context.Context, s *site) error {
+	const size = 128 * mib
+
+	lun, err := s.newLUN(ctx, "guest", size)
+	if err != nil {
+		return err
+	}
+	neighbour, err := s.newLUN(ctx, "neighbour", size)
+	if err != nil {
+		return err
+	}
+
+	lun.Content = make([]byte, size)
+	rand.Read(lun.Content)
+	_, err = lun.Run(ctx, load.Case{Write: true, Bytes: mib, Depth: 4}, 0)
+	if err := errors.Join(err, s.snapshot(ctx, "guest"), s.slowDown(neighbour)); err != nil {
+		return err
+	}
+
+	behind, err := s.bytesBehind(neighbour, func() error { return lun.Unmap(0, size) })
+	if err != nil {
+		return err
+	}
+	report("MiB that a write waits for beside a discard under a snapshot", behind/mib, 1.25)
+
+	_, err = s.cluster.Client().CreateClone(ctx, api.NewClone{Source: "guest", Name: "former", OverSubscribe: true})
+	if err != nil {
+		return err
+	}
+	former, err := s.connect(ctx, "former", size)
+	if err != nil {
+		return err
+	}
+
+	return errors.Join(expectContent(lun, make([]byte, size)), expectContent(former, lun.Content))
+}
+
+// bytesBehind writes one block of a LUN again and again while some work runs. It returns how many bytes a disk has
+// written during each of these writes on average.
+func (s *site) bytesBehind(lun *load.Disk, work func() error) (float64, error) {
+	ended := make(chan error, 1)
+	go func() { ended <- work() }()
+
+	var bytes, writes float64
+	for writes == 0 || len(ended) == 0 {
+		cost, err := s.disks.Count(func() error {
+			_, err := lun.WriteAt(content[:block], lun.Size-block)
+			return err
+		})
+		if err != nil {
+			return 0, errors.Join(err, <-ended)
+		}
+
+		bytes += cost.Bytes
+		writes++
+	}
+
+	return bytes / writes, <-ended
+}

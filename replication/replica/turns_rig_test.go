@@ -35,6 +35,8 @@ type timedDisk struct {
 	head   chan struct{} // holds an element while a request is carried out
 	speed  atomic.Pointer[diskSpeed]
 
+	longestRead atomic.Int64 // in bytes; it changes only under mu
+
 	mu    sync.Mutex // guards bytes
 	bytes []byte
 }
@@ -73,7 +75,10 @@ func (d timedDevice) WriteAt(b []byte, off int64, cached bool) error {
 }
 
 func (d timedDevice) ReadAt(b []byte, off int64, cached bool) error {
-	return d.transfer(len(b), cached, func() { copy(b, d.bytes[off:]) })
+	return d.transfer(len(b), cached, func() {
+		copy(b, d.bytes[off:])
+		d.longestRead.Store(max(d.longestRead.Load(), int64(len(b))))
+	})
 }
 
 func (d timedDevice) Zero(off, n int64) error {

@@ -64,39 +64,34 @@ func TestDepthOfANeighboursQueueHardlyDelaysASmallWrite(t *testing.T) {
 	}
 }
 
-func TestWindowsOfAStreamHoldUpNoOtherVolume(t *testing.T) {
-	onTurnsSite(t, 1, func(t *testing.T, s *turnsSite) {
-		n := s.nodes[0]
-		db, _ := s.volume(n)
-		copying, v := s.volume(n)
+func TestWindowOfAStreamIsCopiedInStepsOnlyAtASharedDisk(t *testing.T) {
+	for _, isShared := range []bool{false, true} {
+		onTurnsSite(t, 1, func(t *testing.T, s *turnsSite) {
+			n := s.nodes[0]
+			db, _ := s.volume(n)
+			copying, v := s.volume(n)
+			time.Sleep(time.Minute)
 
-		point := peer.SnapshotPoint{ID: ids.New()}
-		for _, kind := range []peer.Kind{peer.PrepareSnapshot, peer.BeginSnapshot} {
-			must(t, n.session, peer.Command{Kind: kind, Volume: v, Point: point})
-		}
+			point := peer.SnapshotPoint{ID: ids.New()}
+			for _, kind := range []peer.Kind{peer.PrepareSnapshot, peer.BeginSnapshot} {
+				must(t, n.session, peer.Command{Kind: kind, Volume: v, Point: point})
+			}
 
-		s.setSpeed(diskSpeed{rate: 20e6, flush: time.Millisecond})
-		s.guests.Go(func() {
-			defer s.isOver.Store(true)
-
-			data := filled(128<<10, 2)
-			for off := int64(0); off < turnsVolumeSize; off += int64(len(data)) {
-				if err := writeTo(copying, off, data); err != nil {
-					t.Error(err)
+			data := filled(32<<10, 2)
+			for off := int64(0); off < turnsVolumeSize/2; off += int64(len(data)) {
+				if isShared {
+					noErr(t, writeTo(db, 0, data[:4096]))
 				}
+				noErr(t, writeTo(copying, off, data))
+				synctest.Wait()
+			}
+
+			if got := n.disk.longestRead.Load(); (got <= 1<<20) != isShared {
+				t.Errorf("the longest read had %d bytes, want at most 1 MiB only if the disk is shared (%v)",
+					got, isShared)
 			}
 		})
-
-		var longest time.Duration
-		for !s.isOver.Load() {
-			longest = max(longest, s.smallWrites(db, time.Millisecond))
-		}
-
-		t.Logf("the longest small write took %v", longest)
-		if longest > 200*time.Millisecond {
-			t.Errorf("a small write took %v, want at most 200 ms, in which the disk copies 2 MiB", longest)
-		}
-	})
+	}
 }
 
 func TestNeighbourOnOneDiskRemovesNoMemberButAFailingDiskDoes(t *testing.T) {

@@ -76,7 +76,7 @@ func startWith(t testing.TB, v catalog.Volume, remote bool, loops *ioloop.Group)
 	t.Helper()
 	cluster := ids.NewCluster()
 	n, err := replica.OpenStore(replica.Config{Dir: t.TempDir(), Cluster: cluster, Log: quiet(), Cache: 2 * small,
-		Loops: loops})
+		Loops: loops, MayWrite: func(int) bool { return true }})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -70,7 +70,8 @@ func streamCases() (all []streamCase) {
 		for _, kind := range volumeKinds {
 			for flags := range 4 {
 				for _, shape := range streamShapes {
-					all = append(all, streamCase{shape, kind, pool, flags&2 != 0, flags&1 != 0})
+					all = append(all, streamCase{streamShape: shape, volumeKind: kind, pool: pool,
+						isMemory: flags&2 != 0, intoData: flags&1 != 0})
 				}
 			}
 		}

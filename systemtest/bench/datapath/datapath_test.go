@@ -231,12 +231,16 @@ func (x *path) load(k kind) *load {
 	return l
 }
 
-// scatteredOffset returns a random offset that is adjacent to no other one. In a small volume, random writes would form
+// visitPlaces lets the commands go round some offsets, of which none is adjacent to another. Otherwise writes would form
 // streams, for which a replica works in the background only if its disk is slow.
-func (l *load) scatteredOffset() int64 {
-	stride := 2 * int64(l.k.bytes)
+func (l *load) visitPlaces(places int64) {
+	var visits int64
 
-	return l.rnd.Int64N(l.x.size/stride) * stride
+	l.next = func() int64 {
+		visits++
+
+		return visits % places * 2 * int64(l.k.bytes)
+	}
 }
 
 // run executes n commands.
@@ -294,7 +298,7 @@ func (x *path) fill(t testing.TB) {
 // write-intent bits do allocate, and the more for each command the slower the machine is. But they miss some short
 // bursts, whereas an allocation of the commands is in each. So the burst with the fewest allocations counts.
 func TestAllocations(t *testing.T) {
-	const most, bursts = 0.25, 500
+	const most, bursts, places = 0.25, 500, 64
 
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // the garbage collector would empty the pools of buffers
 	for replicas := 1; replicas <= 2; replicas++ {
@@ -302,7 +306,8 @@ func TestAllocations(t *testing.T) {
 		x.fill(t)
 		for _, k := range kinds() {
 			l := x.load(k)
-			l.next = l.scatteredOffset
+			l.visitPlaces(places)
+			l.run(t, 2*places) // The read cache allocates while it fills.
 
 			n, best, tried := max(k.depth, 8), math.Inf(1), 0
 			for ; tried < bursts && best >= most; tried++ {

@@ -107,8 +107,8 @@ func fragment(t *testing.T, s *Share, r nfs.Ref, length int64) {
 
 	for off := int64(0); off < length; off += 2 * filetree.Block {
 		span := within(s.cfg.Catalog.Tree().Extents(r.Ino, off, off+1, 1)[0], off, off+filetree.Block)
-		_, err := s.commitOps(t.Context(), filetree.Op{Kind: filetree.PunchHoles, Ino: r.Ino, Spans: []filetree.Span{span}})
-		if err != nil {
+		punch := filetree.Op{Kind: filetree.PunchHoles, Ino: r.Ino, Spans: []filetree.Span{span}}
+		if _, err := s.commitOps(t.Context(), punch); err != nil {
 			t.Fatal(err)
 		}
 

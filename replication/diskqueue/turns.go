@@ -171,8 +171,8 @@ func (q *Queue) EndTurn(turn Turn) peer.DiskWait {
 	return wait
 }
 
-// LongestStep returns how many bytes a volume may copy at once outside of any command. Work that holds locks cannot wait
-// for a turn, so it goes in steps, between which the commands of other volumes reach the disk.
+// LongestStep returns how many bytes a volume may copy at once outside of any command. Work that holds locks cannot
+// wait for a turn, so it goes in steps, between which the commands of other volumes reach the disk.
 func (q *Queue) LongestStep(v ids.Volume) int64 {
 	t, now := &q.turns, q.Now()
 	t.mu.Lock()

@@ -70,6 +70,13 @@ func TestWindowOfAStreamIsCopiedInStepsOnlyAtASharedDisk(t *testing.T) {
 			n := s.nodes[0]
 			db, _ := s.volume(n)
 			copying, v := s.volume(n)
+
+			// The queue learns that the disk is slow. Undo logs hold a mutex during I/O, which stops virtual time.
+			s.setSpeed(slowSpeed())
+			for i := range int64(16) {
+				noErr(t, writeTo(copying, i<<20, filled(1<<20, 2)))
+			}
+			s.setSpeed(diskSpeed{})
 			time.Sleep(time.Minute)
 
 			point := peer.SnapshotPoint{ID: ids.New()}

@@ -45,8 +45,8 @@ func (r *replica) saveAhead(windows []stream.Window, releaseFlush func()) error 
 	return err
 }
 
-// saveInSteps saves a sorted list of chunks, which have toCopy bytes of data. If other volumes use the disk, they get it
-// between the steps.
+// saveInSteps saves a sorted list of chunks, which have toCopy bytes of data. If other volumes use the disk, they get
+// it between the steps.
 func (r *replica) saveInSteps(l *undo.Logs, list []undo.Range, toCopy int64) error {
 	longest := r.snapshots.maintainer.pool.queue.LongestStep(r.spec.Volume)
 	if toCopy <= longest {

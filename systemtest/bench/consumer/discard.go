@@ -26,7 +26,8 @@ func countDiscard(ctx context.Context, s *site) error {
 	lun.Content = make([]byte, size)
 	rand.Read(lun.Content)
 	_, err = lun.Run(ctx, load.Case{Write: true, Bytes: mib, Depth: 4}, 0)
-	if err := errors.Join(err, s.snapshot(ctx, "guest"), s.slowDown(neighbour)); err != nil {
+	hourly := load.HourlySnapshot{Cluster: s.cluster, Volume: "guest"}
+	if err := errors.Join(err, hourly.Renew(ctx), s.slowDown(neighbour)); err != nil {
 		return err
 	}
 
@@ -36,8 +37,8 @@ func countDiscard(ctx context.Context, s *site) error {
 	}
 	report("MiB that a write waits for beside a discard under a snapshot", behind/mib, 1.25)
 
-	_, err = s.cluster.Client().CreateClone(ctx, api.NewClone{Source: "guest", Name: "former", OverSubscribe: true})
-	if err != nil {
+	clone := api.NewClone{Source: "guest", Snapshot: "hourly", Name: "former", OverSubscribe: true}
+	if _, err := s.cluster.Client().CreateClone(ctx, clone); err != nil {
 		return err
 	}
 	former, err := s.connect(ctx, "former", size)

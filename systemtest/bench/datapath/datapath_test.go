@@ -231,8 +231,8 @@ func (x *path) load(k kind) *load {
 	return l
 }
 
-// visitPlaces lets the commands go round some offsets, of which none is adjacent to another. Otherwise writes would form
-// streams, for which a replica works in the background only if its disk is slow.
+// visitPlaces lets the commands go round some offsets, of which none is adjacent to another. Otherwise writes would
+// form streams, for which a replica works in the background only if its disk is slow.
 func (l *load) visitPlaces(places int64) {
 	var visits int64
 

@@ -77,7 +77,7 @@ func (w writeRange) bytesToAllocate(t *filetree.Tree, ino uint64) (sum int64) {
 			lo, hi := at&^(filetree.Block-1), roundUp(end)
 			sum += hi - lo
 
-			for _, x := range t.Extents(ino, lo, hi, maxSegments) {
+			for _, x := range allExtents(t, ino, lo, hi) {
 				sum -= min(x.File+x.Len, hi) - max(x.File, lo)
 			}
 		}

@@ -27,7 +27,7 @@ refused() {
 }
 
 # smb PERSON SHARE COMMANDS runs smbclient. Its own configuration must not lie on the volume.
-smb() { smbclient -s /dev/null "//127.0.0.1/$2" -U "$1%${password:-secret of ${1,,}}" -t 60 -c "$3"; }
+smb() { smbclient -s /dev/null "//127.0.0.1/$2" -U "$1%${password:-secret of ${1,,}}" -t "${patience:-60}" -c "$3"; }
 
 # has PERSON SHARE FILE ORIGINAL compares a file on the server with a local one.
 has() {
@@ -189,8 +189,9 @@ file_comes_back_from_clone() {
 	has anna anna letter letter
 }
 
+# XFS repeats refused writes of its metadata until there is space, so the client may give up before it gets an error.
 full_pool_refuses_a_copy() {
-	refused NT_STATUS smb anna anna 'put film refused'
+	patience=15 refused NT_STATUS smb anna anna 'put film refused'
 }
 
 # is_same_server SID checks what first_people and the later steps have made.

@@ -25,7 +25,8 @@ if [ ! -e /etc/systemd/system/inside.service ]; then
 	systemctl --quiet disable multipathd
 
 	# Each process costs this kernel much, so it starts only what a file server needs.
-	sed -i '/^ExecStart/s/$/ --subsystem-match=block --sysname-match=ubd*/' /lib/systemd/system/systemd-udev-trigger.service
+	sed -i '/^ExecStart/s/$/ --subsystem-match=block --sysname-match=ubd*/' \
+		/lib/systemd/system/systemd-udev-trigger.service
 	find /lib/systemd/system-generators ! -type d ! -name systemd-fstab-generator -delete
 	systemctl --quiet mask getty.target e2scrub_reap ldconfig modprobe@ \
 		{apt-daily,apt-daily-upgrade,dpkg-db-backup,e2scrub_all,fstrim}.timer \

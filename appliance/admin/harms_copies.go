@@ -71,6 +71,15 @@ func (b *Backend) harmsOfReplicaMove(ctx context.Context, in api.Input[api.None,
 	return b.harmsOfMove(ctx, m)
 }
 
+func (b *Backend) harmsOfRebalance(ctx context.Context, in api.Input[api.None, api.Rebalance]) (all []api.Harm) {
+	for _, m := range in.Body.Moves {
+		move := namedMove{volume: m.Volume, node: m.From, pool: m.FromPool, toNode: m.To, toPool: m.ToPool}
+		all = append(all, b.harmsOfMove(ctx, move)...)
+	}
+
+	return all
+}
+
 func (b *Backend) harmsOfDrain(ctx context.Context, in api.Input[api.None, api.Drain]) []api.Harm {
 	if in.Body.Cancel {
 		return nil

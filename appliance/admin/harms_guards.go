@@ -26,6 +26,7 @@ func (b *Backend) Guards() []api.Guard {
 		api.NewGuard(api.RemoveReplicaEndpoint, b.harmsOfReplicaRemoval),
 		api.NewGuard(api.ReplaceNodeEndpoint, b.harmsOfNodeReplacement),
 		api.NewGuard(api.AddReplicaEndpoint, b.harmsOfReplicaMove),
+		api.NewGuard(api.RebalanceEndpoint, b.harmsOfRebalance),
 		api.NewGuard(api.DrainEndpoint, b.harmsOfDrain),
 		api.NewGuard(api.RemovePoolEndpoint, b.harmsOfPoolRemoval),
 		api.NewGuard(api.ReplacePoolEndpoint, b.harmsOfPoolReplacement),

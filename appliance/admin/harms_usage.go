@@ -34,14 +34,18 @@ func (b *Backend) HarmsOf(ctx context.Context, before, after *catalog.State) []a
 		return b.usage(ctx, before)
 	})
 
-	if !api.Accepts(ctx, api.CutsHost) && hostpaths.EndsRedirects(before, after) {
-		all = append(all, b.harmsOfEndedRedirects(ctx, after)...)
+	if !api.Accepts(ctx, api.CutsHost) {
+		all = slices.Concat(all, b.harmsOfEndedRedirects(ctx, before, after), b.harmsOfRecalls(ctx, before, after))
 	}
 
 	return b.LUNs.WithProposals(ctx, all)
 }
 
-func (b *Backend) harmsOfEndedRedirects(ctx context.Context, after *catalog.State) []api.Harm {
+func (b *Backend) harmsOfEndedRedirects(ctx context.Context, before, after *catalog.State) []api.Harm {
+	if !hostpaths.EndsRedirects(before, after) {
+		return nil
+	}
+
 	f := b.Facts(ctx)
 	losses := f.WhatIfCluster().LossesWithoutRedirects(func(p whatif.Path) bool {
 		v, _ := after.VolumeNamed(p.Volume)

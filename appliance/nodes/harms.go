@@ -30,6 +30,7 @@ func (m *Manager) Guards() []api.Guard {
 		api.NewGuard(api.RemoveNodeEndpoint, guard(m, m.planOfRemoval)),
 		api.NewGuard(api.RemovePoolEndpoint, guard(m, m.planOfPoolRemoval)),
 		api.NewGuard(api.AddReplicaEndpoint, guard(m, m.planOfReplicaMove)),
+		api.NewGuard(api.RebalanceEndpoint, guard(m, m.planOfRebalance)),
 		api.NewGuard(api.RemoveReplicaEndpoint, guard(m, m.planOfReplicaRemoval)),
 	}
 }
@@ -204,6 +205,16 @@ func (m *Manager) planOfReplicaMove(in api.Input[api.None, api.NewReplica]) plan
 	}
 
 	return m.planWithoutReplica(in.Name, in.Body.Instead)
+}
+
+func (m *Manager) planOfRebalance(in api.Input[api.None, api.Rebalance]) (p plan) {
+	for _, move := range in.Body.Moves {
+		if !catalog.SameName(move.From, move.To) {
+			p.steps = append(p.steps, m.planWithoutReplica(move.Volume, move.From).steps...)
+		}
+	}
+
+	return p
 }
 
 func (m *Manager) planOfReplicaRemoval(in api.Input[api.LossQuery, api.None]) plan {

@@ -27,6 +27,7 @@ var triedElsewhere = map[string]string{
 	"POST /v1/hosts/{name}/paths cuts-host":                      "TestEndOfRedirectionCutsAConnectedHost",
 	"POST /v1/clones cuts-host":                                  "TestEachCallHappensOnce",
 	"POST /v1/cluster/upgrade/apply cuts-host":                   "it is judged like a hand-over",
+	"POST /v1/virtual-address cuts-host":                         "TestChangesThatRecallAVolume",
 	"POST /v1/virtual-address/cancel cuts-host":                  "it is judged like finish",
 	"POST /v1/virtual-address/finish cuts-host":                  "the browser tests",
 	"POST /v1/virtual-address/reset cuts-host":                   "it is judged like finish",
@@ -261,9 +262,20 @@ func (x harmTrials) recallVolume(leader int) {
 	x.refuses(harm, "POST /v1/nodes/{name}/drain "+server, pool, "far")
 	x.refuses(harm, "POST /v1/nodes/{name}/remove-pool "+server, pool, "far")
 	x.refuses(harm, "DELETE /v1/nodes/{name} "+server, "", "far")
+	x.refuses(harm, "POST /v1/rebalance", rebalanceOf("far", node(1), node(2).Name, node(2).Pools[0]), "far")
+
+	withoutReplica := `{"server":"` + node(2).Name + `"}`
+	x.refuses(harm, "POST /v1/volumes/{name}/server far", withoutReplica, "far")
+	x.refuses(harm, "POST /v1/volumes/{name}/settings far", withoutReplica, "far")
 
 	disk.Close()
 	x.Run("lun unexport far --yes")
+}
+
+// rebalanceOf returns the body of a call that moves one replica out of a node's first pool.
+func rebalanceOf(volume string, from config.Config, to, toPool string) string {
+	return fmt.Sprintf(`{"moves":[{"volume":%q,"from":%q,"from_pool":%q,"to":%q,"to_pool":%q}]}`, volume, from.Name,
+		from.Pools[0], to, toPool)
 }
 
 func (x harmTrials) cutOffHosts(leader int) {

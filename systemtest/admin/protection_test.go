@@ -115,6 +115,7 @@ func (x harmTrials) moveIntoMemory() {
 	})
 
 	x.refuses(harm, "POST /v1/volumes/{name}/replicas wide", `{"node":"node3","instead":"node1"}`, "wide")
+	x.refuses(harm, "POST /v1/rebalance", rebalanceOf("wide", x.Nodes[0].Config, "node3", dir), "wide")
 	x.refuses(harm, "POST /v1/nodes/{name}/drain node1", `{}`, "wide")
 	x.refuses(harm, "POST /v1/nodes/{name}/remove-pool node1", pool, "wide")
 	x.refuses(harm, "POST /v1/nodes/{name}/replace-pool node1", pool, "wide")

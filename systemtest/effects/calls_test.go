@@ -3,6 +3,8 @@ package effects
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"hash/fnv"
@@ -49,6 +51,8 @@ func (s *site) valueOf(name string) string {
 		return s.status().Leader
 	case "follower":
 		return successorsOf(s.status().Leader)[0]
+	case "invitation-access", "standby-token", "standby-digest":
+		return s.credentialsOfStandby()[name]
 	case "code":
 		code, err := totp.GenerateCode(s.values["totp.key"], time.Now())
 		s.Must(err)
@@ -62,6 +66,18 @@ func (s *site) valueOf(name string) string {
 	}
 
 	return value
+}
+
+// credentialsOfStandby returns what a standby makes of an invitation, for a trial that makes the standby's calls.
+func (s *site) credentialsOfStandby() map[string]string {
+	access, _, err := api.ParseInvitation(s.values["invitation.token"])
+	s.Must(err)
+
+	token := api.WithSecret(access, [32]byte{1})
+	digest := sha256.Sum256([]byte(token))
+
+	return map[string]string{"invitation-access": access, "standby-token": token,
+		"standby-digest": base64.StdEncoding.EncodeToString(digest[:])}
 }
 
 // flatten stores each value of an answer under its path, as in points.0.name.
@@ -177,6 +193,9 @@ func (s *site) send(ctx context.Context, x step, key string, accepted []api.Harm
 	defer response.Body.Close()
 
 	text, err := io.ReadAll(response.Body)
+	if response.Header.Get("Content-Type") == "application/octet-stream" { // No trial needs the values of a stream.
+		text = []byte("{}")
+	}
 
 	return response.StatusCode, string(text), err
 }

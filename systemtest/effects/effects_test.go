@@ -100,6 +100,10 @@ func (s *site) judge(x step) {
 		s.awaitStatus(longTimeout, func(now api.Status) bool { return now.Leader != leader })
 	}
 
+	if x.has("cuts") {
+		s.awaitCutOff(x.options["cuts"])
+	}
+
 	mayCut := refusals[api.CutsHost] != "" || x.has(unasked)
 
 	var after measurement
@@ -154,7 +158,7 @@ func (s *site) callAndAccept(x step, afterRefusal func()) (refusals map[api.Harm
 			rejection = s.call(x, accepted)
 			isAboutNobody := func(h api.Harm) bool { return h.Kind == api.CutsHost && len(h.Hosts) == 0 }
 
-			return rejection == nil || len(rejection.Harms) != 1 || !isAboutNobody(rejection.Harms[0]), nil
+			return rejection == nil || x.has("cuts") || len(rejection.Harms) != 1 || !isAboutNobody(rejection.Harms[0]), nil
 		})
 		if rejection == nil {
 			return refusals, nil
@@ -183,17 +187,16 @@ func (s *site) probe(mayCut, handsOver bool, report func(string, ...any)) measur
 	status := s.settle()
 	m := s.measure(status)
 
-	// The nodes report new sessions with a delay.
-	weak := weakPoints(status)
+	weak := append(weakPoints(status), s.loneHosts()...)
 	isAnyHostCutOff := len(s.cutOff) > 0
-	isLone := func(h host) bool { return !h.canFollow() }
-	hasLoneHost := slices.ContainsFunc(slices.Collect(maps.Values(s.hosts)), isLone)
 
-	if len(weak) == 0 && !isAnyHostCutOff && !hasLoneHost && status.Safety.Claim != api.ClaimNothingStops {
-		status = s.awaitStatus(limit, func(now api.Status) bool { return now.Safety.Claim == api.ClaimNothingStops })
+	// The nodes report new sessions with a delay.
+	agrees := func(now api.Status) bool { return (now.Safety.Claim == api.ClaimNothingStops) == (len(weak) == 0) }
+	if !isAnyHostCutOff && !agrees(status) {
+		status = s.awaitStatus(limit, agrees)
 	}
 
-	if handsOver {
+	if handsOver && !s.hasLostNode { // It would end the sessions of the waiting hosts.
 		s.handOver()
 	}
 

@@ -31,7 +31,10 @@ type iscsiHost struct {
 	lun      int
 	portals  []string
 	sessions []*initiator.Session // one for each portal; nil: there is none
-	isLone   bool
+
+	hasOneNode   bool // it knows only the own portal of one node
+	hasWritten   bool
+	isRedirected bool // that node has sent its first login elsewhere
 }
 
 func newISCSIHost(name, target string, lun int, portals []string) *iscsiHost {
@@ -40,7 +43,7 @@ func newISCSIHost(name, target string, lun int, portals []string) *iscsiHost {
 	return &iscsiHost{login: login, lun: lun, portals: portals, sessions: make([]*initiator.Session, len(portals))}
 }
 
-func (h *iscsiHost) canFollow() bool { return !h.isLone }
+func (h *iscsiHost) canFollow() bool { return !h.hasOneNode || h.isRedirected }
 
 // write tries all paths, because multipath software keeps each of them logged in.
 func (h *iscsiHost) write(ctx context.Context) error {
@@ -50,6 +53,8 @@ func (h *iscsiHost) write(ctx context.Context) error {
 	}
 
 	if slices.Contains(results, nil) {
+		h.hasWritten = true
+
 		return nil
 	}
 
@@ -84,6 +89,8 @@ func (h *iscsiHost) logIn(ctx context.Context, path int) (*initiator.Session, er
 	if !isRefused || refusal.Status != iscsi.LoginMovedTemporarily {
 		return session, err
 	}
+
+	h.isRedirected = h.isRedirected || !h.hasWritten
 
 	for _, pair := range refusal.Keys {
 		if pair.Key == iscsi.KeyTargetAddress {
@@ -122,6 +129,14 @@ func (h *iscsiHost) logOut(ctx context.Context) {
 }
 
 func (h *iscsiHost) close(ctx context.Context) { h.logOut(ctx) }
+
+// waitingHost has a volume that is unavailable, where a write would wait without an end. It loses the volume when its
+// session is ended.
+type waitingHost struct{ *iscsiHost }
+
+func (h waitingHost) write(context.Context) error { return h.sessions[0].Err() }
+
+func (h waitingHost) logOut(context.Context) {}
 
 // nfsHost writes to a file that it holds open. NFS has no sessions, so it keeps its handle in a hand-over.
 type nfsHost struct {

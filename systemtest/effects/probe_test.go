@@ -84,8 +84,8 @@ func (s *site) settle() api.Status {
 	throttle, err := s.admin.Throttle(s.Ctx)
 	s.Must(err)
 
-	status := s.awaitStatus(longTimeout, func(now api.Status) bool { return workOf(now, throttle.Paused) == "" })
-	if work := workOf(status, throttle.Paused); work != "" {
+	status := s.awaitStatus(longTimeout, func(now api.Status) bool { return s.workOf(now, throttle.Paused) == "" })
+	if work := s.workOf(status, throttle.Paused); work != "" {
 		s.isSpent = true
 		s.T.Fatalf("expected the site to come to rest, got: %s", work)
 	}
@@ -94,13 +94,21 @@ func (s *site) settle() api.Status {
 }
 
 // workOf names something that is under way, or returns "".
-func workOf(status api.Status, areJobsPaused bool) string {
-	isLeaving := func(n api.Node) bool { return n.Leader && n.Drained }
-	if !testsite.AllVote(status) || !status.Bound || slices.ContainsFunc(status.Nodes, isLeaving) {
-		return "a change of the leader, or a missing vote"
+func (s *site) workOf(status api.Status, areJobsPaused bool) string {
+	isChanging := func(n api.Node) bool {
+		votes := n.Voter && n.State == api.NodeAlive
+
+		return (n.Leader && n.Drained) || votes != s.Nodes[s.Index(n.Name)].Running()
+	}
+	if status.Leader == "" || !status.Bound || slices.ContainsFunc(status.Nodes, isChanging) {
+		return "a change of the leader, or of a vote"
 	}
 
 	for _, v := range status.Volumes {
+		if s.hasLostNode && !slices.Contains(s.firstVolumes, v.ID) {
+			continue
+		}
+
 		isMoving := slices.ContainsFunc(v.Replicas, func(r api.Replica) bool { return r.Leaves != "" || r.Move != nil })
 		if isMoving || !testsite.InSync(v) || v.Restoring != nil {
 			return fmt.Sprintf("volume %s is %s, with %+v", v.Name, v.State, v.Replicas)
@@ -130,14 +138,16 @@ func (s *site) writers(limit time.Duration) (names []string) {
 		}
 
 		attempts.Go(func() {
-			err := local.Wait(s.Ctx, "a write", limit, func(ctx context.Context) (bool, error) {
-				if _, isISCSI := h.(*iscsiHost); isISCSI { // To abandon a command would end its session.
-					ctx = s.Ctx
-				}
-
-				err := h.write(ctx)
+			err := local.Wait(s.Ctx, "a write", limit, func(context.Context) (bool, error) {
+				err := s.write(h)
 				return err == nil, err
 			})
+
+			// On a busy machine, one attempt that began too early can use up the whole time.
+			if err != nil {
+				err = s.write(h)
+			}
+
 			if err != nil {
 				s.T.Logf("%s cannot write: %.200v", name, err)
 				return
@@ -155,6 +165,28 @@ func (s *site) writers(limit time.Duration) (names []string) {
 	})
 
 	return names
+}
+
+// write makes one attempt. That of an iSCSI host has no time limit, because to abandon a command would end its session.
+func (s *site) write(h host) error {
+	if _, isISCSI := h.(*iscsiHost); isISCSI {
+		return h.write(s.Ctx)
+	}
+
+	ctx, cancel := context.WithTimeout(s.Ctx, 5*briefly)
+	defer cancel()
+
+	return h.write(ctx)
+}
+
+// awaitCutOff gives a call the time to cut a host off.
+func (s *site) awaitCutOff(name string) {
+	err := local.Wait(s.Ctx, "a failed write", longTimeout, func(context.Context) (bool, error) {
+		return s.write(s.hosts[name]) != nil, nil
+	})
+	if err == nil {
+		s.cutOff = append(s.cutOff, name)
+	}
 }
 
 // isNamedByRefusal knows that a refusal calls a client of NFS by its address.
@@ -239,6 +271,17 @@ func (s *site) logInAgain(m measurement) (lost []string) {
 	}
 
 	return lost
+}
+
+// loneHosts returns the hosts that can write, but only as long as their volumes' servers live.
+func (s *site) loneHosts() (names []string) {
+	for name, h := range s.hosts {
+		if !h.canFollow() && !slices.Contains(s.cutOff, name) {
+			names = append(names, name)
+		}
+	}
+
+	return names
 }
 
 // weakPoints counts the votes and the copies, and names what one failure would stop.

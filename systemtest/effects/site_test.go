@@ -17,10 +17,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/internal/nfsclient"
@@ -38,6 +40,8 @@ type site struct {
 	values  map[string]string // for the variables of the steps
 	random  *rand.Rand
 	backups backupListing
+
+	hasLostNode bool // A trial has stopped a node, so its own volumes need not come to rest.
 
 	// What the site had before its first trial.
 	firstState   measurement
@@ -172,8 +176,17 @@ func (s *site) take(x step) {
 	case x.verb == "MOUNT":
 		address := net.JoinHostPort(s.values["virtual"], s.values["nfs-port"])
 		s.addHost("nfs-"+words[0], &nfsHost{client: nfsclient.New(nfsclient.Dial(address)), path: "/" + words[0]})
+	case x.verb == "LOCK":
+		s.lockFile(words[0])
 	case x.verb == "STANDBY":
 		s.standby, s.isSpent = testsite.New(s.owner, testsite.Options{Nodes: 1, Binary: s.Binary}), true
+	case x.verb == "RUN":
+		s.beginRun(words[0])
+	case x.verb == "STOP":
+		s.stop(words[0], words[1:])
+	case x.verb == "START":
+		s.Must(s.Start(s.Index(words[0])))
+		s.settle()
 	case x.verb == "REBUILD":
 		s.isSpent = true
 	case x.isJudged():
@@ -185,6 +198,26 @@ func (s *site) take(x step) {
 
 		s.settle()
 	}
+}
+
+// beginRun runs a schedule in the background, because a run waits for the hosts to freeze their guests.
+func (s *site) beginRun(schedule string) {
+	ctx := s.Ctx
+
+	var running sync.WaitGroup
+	running.Go(func() { _, _ = s.admin.RunSchedule(ctx, schedule) }) // The trial notices if no freeze is due.
+	s.T.Cleanup(running.Wait)
+}
+
+// stop ends a node. The named hosts wait for their volumes from then on.
+func (s *site) stop(node string, waitingHosts []string) {
+	for _, name := range waitingHosts {
+		s.hosts[name] = waitingHost{s.hosts[name].(*iscsiHost)}
+	}
+
+	s.isSpent, s.hasLostNode = true, true
+	s.Must(s.Terminate(s.Index(node), local.Timeout))
+	s.settle()
 }
 
 func (s *site) logIn(name, where, target, lun string, secret ...string) {
@@ -203,7 +236,7 @@ func (s *site) logIn(name, where, target, lun string, secret ...string) {
 	}
 
 	h := newISCSIHost(name, target, number, portals)
-	h.isLone = where == s.status().Leader
+	h.hasOneNode = where != "virtual" && where != "all"
 
 	if len(secret) > 0 {
 		h.login.Own = iscsi.Credentials{Name: name, Secret: []byte(secret[0])}
@@ -243,11 +276,16 @@ func (s *site) run(t *testing.T, x trial, report func(finding string)) {
 		}
 	}
 
+	// A trial that ends early has not undone its harms.
+	isFinished := false
+	defer func() { s.isSpent = s.isSpent || !isFinished }()
+
 	for i, line := range x.steps {
 		line.isLastCall = i == last
 		s.take(line)
 	}
 
+	isFinished = true
 }
 
 // cleanUp takes the hosts and volumes of a trial away, and checks that the site is as good as it was at first.

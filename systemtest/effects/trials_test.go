@@ -35,7 +35,7 @@ type step struct {
 }
 
 // verbs has what a step can do besides a call.
-var verbs = []string{"LOGIN", "MOUNT", "STANDBY", "REBUILD"}
+var verbs = []string{"LOGIN", "MOUNT", "LOCK", "STANDBY", "RUN", "STOP", "START", "REBUILD"}
 
 // These options make a step an exception. Each needs a reason.
 const (
@@ -44,8 +44,8 @@ const (
 	rejected = "rejected" // the call is not carried out at this site, whatever it accepts
 )
 
-var knownOptions = []string{"given", "keep", "until", "as", "standby", "hands-over", "shuts-down", unasked, needless,
-	rejected}
+var knownOptions = []string{"given", "keep", "until", "as", "standby", "hands-over", "cuts", "shuts-down", unasked,
+	needless, rejected}
 
 func (s step) has(option string) bool {
 	_, exists := s.options[option]

@@ -130,8 +130,7 @@ func (h *iscsiHost) logOut(ctx context.Context) {
 
 func (h *iscsiHost) close(ctx context.Context) { h.logOut(ctx) }
 
-// waitingHost has a volume that is unavailable, where a write would wait without an end. It loses the volume when its
-// session is ended.
+// waitingHost has a volume that is unavailable, where a write would wait without an end. So only its session counts.
 type waitingHost struct{ *iscsiHost }
 
 func (h waitingHost) write(context.Context) error { return h.sessions[0].Err() }

@@ -181,6 +181,10 @@ func (s *site) write(h host) error {
 
 // awaitCutOff gives a call the time to cut a host off.
 func (s *site) awaitCutOff(name string) {
+	if h, hasWaited := s.hosts[name].(waitingHost); hasWaited { // The call has ended the wait.
+		s.hosts[name] = h.iscsiHost
+	}
+
 	err := local.Wait(s.Ctx, "a failed write", longTimeout, func(context.Context) (bool, error) {
 		return s.write(s.hosts[name]) != nil, nil
 	})

@@ -1,10 +1,13 @@
 package release
 
 import (
+	"bytes"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/replication/initiator"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
@@ -46,6 +49,12 @@ func TestCommandsWaitForTheEndInAMixedCluster(t *testing.T) {
 		if got := replicas(); len(got) != 1 || got[0].Pool == pool {
 			t.Errorf("under %s: expected the replica to have left the removed pool, got %+v", leader, got)
 		}
+
+		// The pause holds a resync up only if the volume has data.
+		c.Succeeds(c.Client().Export(c.Ctx, api.NewLUN{Volume: name, CHAPUser: "host", CHAPSecret: secret}))
+		disk := c.Login(name, initiator.DiskConfig{Own: iscsi.Credentials{Name: "host", Secret: []byte(secret)}})
+		c.Must(disk.WriteAt(c.Ctx, bytes.Repeat([]byte("data"), 1<<18), 0))
+		disk.Close()
 
 		c.Run("resync pause")
 		c.Run("volume replica add --node node1", name)

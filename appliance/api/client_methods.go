@@ -371,8 +371,8 @@ func (c *Client) CreateClone(ctx context.Context, body NewClone) (Volume, error)
 // CreateFolder creates a folder in a share.
 //
 // It calls POST /v1/shares/{name}/folders.
-func (c *Client) CreateFolder(ctx context.Context, name string, body NewFolder) error {
-	return errorOf(send(ctx, c, CreateFolderEndpoint, body, name))
+func (c *Client) CreateFolder(ctx context.Context, name string, path string) error {
+	return errorOf(send(ctx, c, CreateFolderEndpoint, NewFolder{Path: path}, name))
 }
 
 // CreateSchedule has snapshots of volumes made regularly.

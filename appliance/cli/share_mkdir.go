@@ -17,7 +17,7 @@ func (cmd shareMkdirCmd) Run(e *env) error {
 	folder := api.NewFolder{Path: cmd.Path, Owner: cmd.Owner, Mode: cmd.Mode}
 
 	return e.call(func(c *api.Client) error {
-		if err := c.CreateFolder(e.ctx, cmd.Share, folder); err != nil {
+		if err := c.CreateFolderWith(e.ctx, cmd.Share, folder); err != nil {
 			return err
 		}
 

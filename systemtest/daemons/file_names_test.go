@@ -24,7 +24,7 @@ func TestViewerAndBundleGetNoFileNames(t *testing.T) {
 	admin := s.Client()
 	mountShare(s, 1)
 
-	s.Must(admin.CreateFolder(s.Ctx, "s", api.NewFolder{Path: "dismissal-draft"}))
+	s.Must(admin.CreateFolder(s.Ctx, "s", "dismissal-draft"))
 	s.Must(admin.RenameFile(s.Ctx, "s", api.RenameFile{Path: "dismissal-draft", To: "dismissal-final", Force: true}))
 	s.Await("the event of the rename", func(ctx context.Context) (bool, error) {
 		all, err := admin.Events(ctx, 0, 1000)

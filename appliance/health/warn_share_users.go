@@ -1,6 +1,8 @@
 package health
 
 import (
+	"slices"
+
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/filetree"
@@ -56,28 +58,42 @@ func (f Facts) inWordsOfItsUsers(w warning.Warning) warning.Warning {
 	return w
 }
 
-// isForPeople tells whether a volume is a share with people's files. Either it was set up for them, or others than root
-// are meant to write to it, while root may not, as hypervisors do.
+// isForPeople tells whether a volume is a share with people's files. In doubt it is not, because advice that leaves out
+// the guests of a datastore can harm them. Root squash proves nothing: oVirt and libvirt write as users of their own.
 func (f Facts) isForPeople(v Volume) bool {
-	const everybody = 0o1777 // the mode of share create --for people
+	const (
+		everybody = 0o1777 // the mode of share create --for people
+		setGID    = 0o2000 // the mark of a folder in which a group works together
+	)
 
 	tree := f.State.Trees[v.ID]
-	if tree == nil {
+	if tree == nil || len(v.Guests) > 0 || v.Owner != "" {
 		return false
 	}
 
 	top, _ := tree.Inode(filetree.Root)
-	if top.Mode == everybody || len(f.State.Volumes[v.ID].UserQuotas) > 0 {
+	_, limitsEachUser := f.State.Volumes[v.ID].UserQuotas[catalog.DefaultQuota]
+	if top.Mode == everybody || limitsEachUser {
 		return true
 	}
 
-	othersWrite := top.UID != 0 || top.GID != 0
-	for _, r := range f.State.Shares[v.ID].Rules {
-		if !r.ReadOnly && r.Squash == catalog.SquashNone {
-			return false
-		}
-		othersWrite = othersWrite || !r.ReadOnly
+	letsRootWrite := func(r catalog.ShareRule) bool { return !r.ReadOnly && r.Squash == catalog.SquashNone }
+	if slices.ContainsFunc(f.State.Shares[v.ID].Rules, letsRootWrite) {
+		return false
 	}
 
-	return othersWrite && len(v.Guests) == 0
+	return top.Mode&setGID != 0 || countPeople(f.State.UserUsages(v.ID)) > 1
+}
+
+// countPeople counts the users that are neither system accounts nor the usual anonymous user.
+func countPeople(users []catalog.UserUsage) (count int) {
+	const firstPerson, nobody = 1000, 65534
+
+	for _, u := range users {
+		if u.UID >= firstPerson && u.UID != nobody {
+			count++
+		}
+	}
+
+	return count
 }

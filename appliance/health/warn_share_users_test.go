@@ -36,26 +36,43 @@ func TestQuotaWarnsFromNinetyPercentWithoutFlapping(t *testing.T) {
 }
 
 func TestFullShareSpeaksOfThoseWhoUseIt(t *testing.T) {
-	squashed, trusted := catalog.ShareRule{Squash: catalog.SquashRoot}, catalog.ShareRule{Squash: catalog.SquashNone}
+	squashed := []catalog.ShareRule{{Squash: catalog.SquashRoot}}
+	trusted := []catalog.ShareRule{{Squash: catalog.SquashRoot}, {Squash: catalog.SquashNone}}
 
 	for _, c := range []struct {
-		name  string
-		mode  uint16
-		rules []catalog.ShareRule
-		want  string
+		name   string
+		owner  uint32
+		mode   uint16
+		rules  []catalog.ShareRule
+		quotas catalog.UserQuotas
+		guests []string
+		want   string
 	}{
-		{"a new share for hypervisors", 0o755, nil, "guests"},
-		{"root may write", 0o755, []catalog.ShareRule{squashed, trusted}, "guests"},
-		{"a new share for people", 0o1777, nil, "people"},
-		{"one machine of a share for people is trusted", 0o1777, []catalog.ShareRule{squashed, trusted}, "people"},
-		{"only users may write", 0o755, []catalog.ShareRule{squashed}, "people"},
+		{name: "a new share for hypervisors", mode: 0o755, want: "guests"},
+		{name: "root may write", mode: 0o755, rules: trusted, want: "guests"},
+		{name: "a domain of oVirt", owner: 36, mode: 0o755, rules: squashed, want: "guests"},
+		{name: "a datastore that all may write", mode: 0o777, rules: squashed, want: "guests"},
+		{name: "a datastore with a quota for root", mode: 0o755, rules: trusted,
+			quotas: catalog.UserQuotas{0: 1 << 50}, want: "guests"},
+		{name: "one service and the anonymous user", mode: 0o755, rules: squashed,
+			quotas: catalog.UserQuotas{9869: 1 << 50, 65534: 1 << 50}, want: "guests"},
+		{name: "a connector reports guests", mode: 0o1777, rules: trusted, guests: []string{"erp"}, want: "guests"},
+		{name: "a new share for people", mode: 0o1777, want: "people"},
+		{name: "one machine of a share for people is trusted", mode: 0o1777, rules: trusted, want: "people"},
+		{name: "the folder of a group", owner: 1000, mode: 0o2775, rules: squashed, want: "people"},
+		{name: "a default quota", mode: 0o755, rules: trusted,
+			quotas: catalog.UserQuotas{catalog.DefaultQuota: 1 << 30}, want: "people"},
+		{name: "several users", mode: 0o755, rules: squashed,
+			quotas: catalog.UserQuotas{1000: 1 << 30, 1001: 1 << 30}, want: "people"},
 	} {
 		s := newSite()
 		share := s.volume("guests", InSync, InSync)
+		share.Guests = c.guests
 		s.fillShare(share, 100)
+		s.record(share, func(v *catalog.Volume) { v.UserQuotas = c.quotas })
 
 		chmod := filetree.Op{Kind: filetree.SetAttr, Ino: filetree.Root,
-			Set: filetree.Set{Fields: filetree.SetMode, Mode: c.mode}}
+			Set: filetree.Set{Fields: filetree.SetMode | filetree.SetUID, Mode: c.mode, UID: c.owner}}
 		s.State.Trees[share.ID], _ = s.State.Trees[share.ID].Apply(filetree.Batch{Ops: []filetree.Op{chmod}}, 0)
 		s.State.Shares = map[ids.Volume]catalog.ShareExport{share.ID: {Rules: c.rules}}
 		s.node(0).NFS, s.node(1).NFS = "192.0.2.1:2049", "192.0.2.2:2049"
@@ -66,7 +83,8 @@ func TestFullShareSpeaksOfThoseWhoUseIt(t *testing.T) {
 
 		full := all[slices.IndexFunc(all, func(w warning.Warning) bool { return w.Kind == warning.ShareFull.Kind })]
 		for _, effect := range []string{headline.Effect, full.Alert().Guidance.Effect, f.EffectOf(full.Problem, all)} {
-			if !strings.Contains(effect, c.want) || !strings.Contains(full.Text, "pmsapp share resize guests SIZE") {
+			isRight := strings.Contains(effect, "people") == (c.want == "people")
+			if !isRight || !strings.Contains(full.Text, "pmsapp share resize guests SIZE") {
 				t.Errorf("%s: got %q and %q, want %s, and the same name", c.name, effect, full.Text, c.want)
 			}
 		}

@@ -161,6 +161,53 @@ func TestConcurrentWritesFillAQuotaExactly(t *testing.T) {
 	}
 }
 
+// Unaligned writes are merged, and those into a hole allocate more than their own blocks.
+func TestMergedWritesStayWithinAQuotaWhileFilesChange(t *testing.T) {
+	const limit, step, rounds, burst = 1 << 20, 20_001, 24, 8
+
+	base := seed.Of(t)
+
+	synctest.Test(t, func(t *testing.T) {
+		random := rand.New(rand.NewPCG(base, 0))
+		w, s, file, c := fixture(t, 32<<20)
+		limitTo(s, limit)
+		w.delay.Store(int64(time.Millisecond))
+
+		refusals := 0
+		for round := range int64(rounds) {
+			setSize(t, s, c, file, 16<<20)
+
+			var all sync.WaitGroup
+			results := make([]error, burst)
+			for i := range int64(burst) {
+				all.Go(func() { results[i] = clientWrite(t, s, file, (round*burst+i)*step, step) })
+			}
+			if round > rounds/2 {
+				setSize(t, s, c, file, random.Int64N(limit))
+			}
+			all.Wait()
+
+			for _, err := range results {
+				if errors.Is(err, nfs3.ErrDQuot) {
+					refusals++
+				} else if err != nil {
+					t.Fatalf("round %d: got %v, want success or DQUOT", round, err)
+				}
+			}
+
+			used := w.now().UsedBy(limitedUser)
+			if used > limit || len(s.claims.byUser) > 0 {
+				t.Fatalf("round %d: got %d bytes and the claims %v, want at most %d and no claim", round, used,
+					s.claims.byUser, limit)
+			}
+		}
+
+		if refusals == 0 {
+			t.Error("no write was refused, want the limit to be reached")
+		}
+	})
+}
+
 func TestFailedWriteGivesItsQuotaBack(t *testing.T) {
 	w, s, file, _ := fixture(t, 16<<20)
 	limitTo(s, filetree.Block)

@@ -18,7 +18,7 @@ var noSecrets = map[string]string{
 	"a public key or a certificate, or its digest": `Keys.CA KeyChange.CA KeyChange.Nodes NodeKey.Digest TokenUse.Key
 		Receiver.CA`,
 	"a name, an id or a public address": `Maker.Token State.AdminTokenNodes DiskEncryption.Key KeyServer.URL
-		NodeEncryption.RemainingKey Receiver.TokenURL GuestDisk.Key Tunable.Key`,
+		NodeEncryption.RemainingKey Receiver.TokenURL GuestDisk.Key Tunable.Key TaskRecord.Key`,
 	"data that has no secret": `AuditBlock.Data AccessBaseline.Own AccessBaseline.Peer StagedTree.Parts
 		UsedLUNs.Bits`,
 	"it is sealed": `SealedSecrets.Data`,

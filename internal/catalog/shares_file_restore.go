@@ -14,8 +14,8 @@ const maxRestoredPath = 1 << 16
 type FileRestore struct {
 	Request string `json:"Request"` // the Idempotency-Key of the call that has begun it
 
-	// Source and Name are the id and the name of the snapshot or the backup. For a backup, Repository is the name of its
-	// repository, and Original is the id of the share of which it was made.
+	// Source and Name are the id and the name of the snapshot or the backup. For a backup, Repository is the name of
+	// its repository, and Original is the id of the share of which it was made.
 	Source     string `json:"Source"`
 	Name       string `json:"Name"`
 	Repository string `json:"Repository,omitempty"`

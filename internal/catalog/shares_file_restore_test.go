@@ -15,7 +15,7 @@ func TestFileRestoreEndsOnceAndNeverOutlastsItsFiles(t *testing.T) {
 			return m.s.Volumes[v.ID].FileRestore
 		},
 		"the share was deleted": func(m *machine, v Volume) *FileRestore {
-			m.do(DeleteVolume{Epoch: m.s.Epoch, Volume: v.ID, Keep: 60})
+			m.do(DeleteVolume{Epoch: m.s.Epoch, Volume: v.ID, Version: m.s.Volumes[v.ID].Version, Keep: 60})
 
 			return m.s.Trash[v.ID].Volume.FileRestore
 		},

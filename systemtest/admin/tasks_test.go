@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
 
@@ -318,11 +319,9 @@ func TestRestoreOfFilesOutlastsItsLeaderAndKeepsNewerFiles(t *testing.T) {
 		s.writePage("plan", 0, "ruined")
 		s.Insist("resync pause")
 
-		client := s.Command(s.Ctx, "backup restore office first --into office --yes")
-		s.Must(client.Start())
+		client := child.Start(t, s.Command(s.Ctx, "backup restore office first --into office --yes"))
 		id := listedTask(s.Site, func(t api.Task) bool { return t.Kind == api.TaskRestore && t.Total > 0 })
-		s.Must(client.Process.Kill())
-		_ = client.Wait() // It was killed.
+		client.Kill()
 
 		if plan != "old plan" {
 			s.writePage("plan", 0, plan)

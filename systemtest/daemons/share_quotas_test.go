@@ -143,7 +143,7 @@ func expectText(t *testing.T, what, got string, want ...string) {
 	}
 }
 
-func TestQuotaStopsOnlyItsUserAndTheAdminIsTold(t *testing.T) {
+func TestQuotaStopsOnlyItsUserAndTheAdminIsWarned(t *testing.T) {
 	t.Parallel()
 
 	s, anna := newOfficeShare(t, 1)

@@ -127,8 +127,8 @@ func (s fileServer) shutDown() {
 	switchOff(s.nodeMachine)
 }
 
-// tell creates a file in the guest's directory /host.
-func (s fileServer) tell(name string) {
+// notify creates a file in the guest's directory /host.
+func (s fileServer) notify(name string) {
 	testsite.Must(s.t, os.WriteFile(filepath.Join(s.shared, name), nil, 0o644))
 }
 

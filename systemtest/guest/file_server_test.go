@@ -71,7 +71,7 @@ func (s fileServer) copyThroughFailover() {
 
 	s.until("test -s /srv/files/homes/anna/film")
 	began, back := s.c.kill(cut)
-	s.tell("died")
+	s.notify("died")
 	waitForProgress(s.t, []*load{bySMB, local}, began)
 	<-copied
 

@@ -17,9 +17,9 @@ import (
 
 // This file records restores in the catalog, and lets each leader continue them (DESIGN.md).
 
-// A leader that cannot open the source of a restore tries again after resumePause, for as long as resumePatience. The
+// A leader that cannot open the source of a restore tries again after resumePause, for as long as resumeTimeout. The
 // source may be on the node that has failed.
-const resumePause, resumePatience = 2 * time.Second, 10 * time.Minute
+const resumePause, resumeTimeout = 2 * time.Second, 10 * time.Minute
 
 func (b *Backend) registerResume(r *subject.Registry) {
 	r.AddLoops(base.Loop{Name: "file-restores", Every: time.Second, While: base.Leading(b.Cluster),
@@ -151,7 +151,7 @@ func (b *Backend) insist(ctx context.Context, r *restoreJob, v catalog.Volume) e
 		}
 
 		err := b.continueRestore(ctx, r, now)
-		if err == nil || errors.Is(err, errGone) || time.Since(since) > resumePatience {
+		if err == nil || errors.Is(err, errGone) || time.Since(since) > resumeTimeout {
 			return err
 		}
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -24,7 +23,7 @@ func countDiscard(ctx context.Context, s *site) error {
 	}
 
 	lun.Content = make([]byte, size)
-	rand.Read(lun.Content)
+	_, _ = contents.Read(lun.Content)
 	_, err = lun.Run(ctx, load.Case{Write: true, Bytes: mib, Depth: 4}, 0)
 	hourly := load.HourlySnapshot{Cluster: s.cluster, Volume: "guest"}
 	if err := errors.Join(err, hourly.Renew(ctx), s.slowDown(neighbour)); err != nil {

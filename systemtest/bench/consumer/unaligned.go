@@ -3,8 +3,8 @@ package main
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"fmt"
+	"math/rand/v2"
 
 	"github.com/pmsapp/pmsapp/systemtest/bench/load"
 )
@@ -71,10 +71,13 @@ func (s *site) compareWithAligned(ctx context.Context, lun *load.Disk, c load.Ca
 	return expectContent(lun, want)
 }
 
+// contents gives each run other bytes, so that a lost write is noticed.
+var contents = rand.NewChaCha8([32]byte{})
+
 // runWithNewContent returns the rate of a case, and the flushes for each write. A stream goes once over the LUN.
 func (s *site) runWithNewContent(ctx context.Context, lun *load.Disk, c load.Case) (rate, flushes float64, _ error) {
 	lun.Content = make([]byte, lun.Size)
-	rand.Read(lun.Content)
+	_, _ = contents.Read(lun.Content)
 
 	length := 200 * *flushTime
 	if !c.Random {

@@ -148,7 +148,7 @@ func TestWritesGoOnWhileTheVirtualAddressChanges(t *testing.T) {
 		old.keepsSession(oldAddress, "set", func() { s.Run("virtual-address set " + newAddress) })
 		moved := s.startGuest("moved", newAddress)
 
-		s.awaitOutput("status --api "+newAddress+":7443", "Virtual address "+newAddress)
+		s.awaitOutput("status --all --api "+newAddress+":7443", "Virtual address "+newAddress)
 		s.wantCertificateFor(newAddress)
 		s.Refuses("hosts still use "+oldAddress+": "+hostAddress, "virtual-address finish", cutsNoHost)
 		s.Refuses("hosts still use "+newAddress, "virtual-address cancel", cutsNoHost)

@@ -207,6 +207,7 @@ is_same_server() {
 
 waits_without_the_volume() {
 	refused 'inactive' systemctl is-active smbd
+	refused 'inactive' systemctl is-active nmbd
 	refused 'not mounted' people add erik --quota 1G
 	refused 'not permitted' touch /srv/files/letter
 	refused '/srv/files/server' timeout 60 smbd --foreground --debug-stdout
@@ -217,6 +218,8 @@ waits_without_the_volume() {
 
 bin_expires() {
 	works systemctl is-active pmsapp-empty-bins.timer
+	works smb anna anna 'mkdir old; put /host/letter old/letter'
+
 	for days in 29 2; do
 		prints 'Copy #1' ls '/srv/files/homes/anna/Recycle Bin'
 		date --set "$days days" >/dev/null
@@ -225,6 +228,11 @@ bin_expires() {
 
 	prints '^$' find /srv/files/homes -path '*/Recycle Bin/*' -type f
 	has anna anna large /host/large
+
+	# The days begin when a folder is dragged into the bin, however old its files are.
+	works smb anna anna 'rename old "Recycle Bin/old"'
+	works systemctl start pmsapp-empty-bins.service
+	has anna anna 'Recycle Bin/old/letter' /host/letter
 }
 
 "$@"

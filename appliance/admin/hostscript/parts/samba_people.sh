@@ -168,13 +168,29 @@ list_people() {
     { printf row, $3, ("access", $2) in fact ? "yes" : "no", use("files"), use("backups") }'
 }
 
-# Moving a file into the bin sets its ctime, which no client can set. Samba may be about to fill a new folder.
+# empty_bin FOLDER DAYS counts the days by ctime, which no client can set. Dragging a folder into the bin leaves the
+# ctimes of its files alone, so each file gets a new one when it is first seen. A lost list only keeps files longer.
+empty_bin() {
+  home=${1%/*}
+  seen=$root/server/private/bin-of-${home##*/}
+
+  find "$1" -ignore_readdir_race ! -type d -printf '%i %p\0' | sort -z >"$present"
+  { cat "$seen" 2>/dev/null || true; } | comm -z -13 - "$present" | cut -z -d ' ' -f 2- | xargs -0 -r touch -a -c -h
+
+  # Samba may be about to fill a new folder.
+  find "$1" -ignore_readdir_race -mindepth 1 \
+    \( ! -type d ! -newerct "$2 days ago" -o -type d -empty -cmin +60 \) -delete
+  cp "$present" "$seen" || warn "the files in $1 may stay longer"
+}
+
 empty_bins() {
   case $1 in '' | *[!0-9]* | 0?* | ??????*) fail "give a number of days, as in: pmsapp-people empty-bins 30" ;; esac
 
+  present=$(mktemp)
+  trap 'rm -f "$present"' EXIT
+
   find "$root/homes" -mindepth 2 -maxdepth 2 -type d -name 'Recycle Bin' | while IFS= read -r bin; do
-    find "$bin" -ignore_readdir_race -mindepth 1 \
-      \( ! -type d ! -newerct "$1 days ago" -o -type d -empty -cmin +60 \) -delete
+    empty_bin "$bin" "$1"
   done
 }
 

@@ -68,12 +68,13 @@ END_OF_FILE
 }
 
 # Samba ignores an included file that is missing. So the directories are named here, or its tools would then keep
-# accounts on the guest's own disk.
+# accounts on the guest's own disk. Likewise, nmbd would start at a boot before the volume is mounted.
 point_samba_to_volume() {
   wanted="# The configuration is on the volume, in the included file.
 [global]
   private dir = $server/private
   state directory = $server/state
+  disable netbios = yes
   include = $server/smb.conf"
   [ "$wanted" != "$(cat /etc/samba/smb.conf)" ] || return 0
 

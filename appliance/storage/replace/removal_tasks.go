@@ -132,7 +132,7 @@ func (m *Manager) Tasks(st *catalog.State) (all []task.Task) {
 			Stop: api.CallOf(api.DrainEndpoint, cancel, s.node.Name)}
 		if isOrdered {
 			t.Emptying = last.out
-			t.Blocked = last.out != nil && last.out.HasNoSpace()
+			t.Blocked = last.out != nil && (last.out.HasNoSpace() || (len(left) == 0 && needsOldPath(r)))
 		} else {
 			t.ID = drainKey(r.Node, r.Pool)
 			t.Why, t.Blocked = m.drainObstacle(left)
@@ -150,6 +150,9 @@ func (m *Manager) Tasks(st *catalog.State) (all []task.Task) {
 	}
 	return all
 }
+
+// needsOldPath reports whether the new disk cannot become a pool, because the leader may not close the old one.
+func needsOldPath(r catalog.Removal) bool { return r.Keep && r.NewPath != "" && r.NewPool.IsZero() }
 
 // drainObstacle returns why the first of some replicas cannot move, if none of them can.
 func (m *Manager) drainObstacle(left []catalog.Volume) (why string, isBlocked bool) {

@@ -80,12 +80,13 @@ var unaffected = map[string]string{
 
 	"it names the whole cluster": "State.ClusterName",
 	"it is in the audit log, which keeps the names of that time": `AuditEntry.Action AuditEntry.Call AuditEntry.From
-		AuditEntry.Node AuditEntry.Result AuditEntry.Who AuditLog.Categories AuditSerial.Writer`,
+		AuditEntry.Node AuditEntry.Result AuditEntry.Who AuditLog.Categories AuditSerial.Writer
+		AuditSubmission.Category`,
 	"it has the host names that a CA has signed": "WebCertificate.Chain WebCertificate.Key",
 	"it is one of two fixed words":               "Volume.Use",
 	"it is made of Alarm.Subject":                "State.Alarms",
 	"it tells what has happened, with the names of that time": `APIToken.By Alarm.Text Event.Text Keys.Exposed MissedEvents.Text
-		Incident.Kind Incident.Snapshot Event.Args TokenUse.Name Tunable.By`,
+		Incident.Kind Incident.Snapshot Event.Args TokenUse.Name Tunable.By OpenReductions.Text`,
 	"it is an address, a path, or the name of an initiator or a port": `APIToken.From Export.Initiators
 		GroupMember.Initiator Host.IQNs HostFence.Initiators
 		Nexus.Initiator Node.API Node.Address Node.NFS Node.PeerPortal Node.Portal
@@ -103,6 +104,15 @@ var unaffected = map[string]string{
 	"it is about a restore of files, which knows the share by id": `FileRestore.Before FileRestore.Failure
 		FileRestore.Name FileRestore.Original FileRestore.Path FileRestore.Repository FileRestore.Request
 		FileRestore.Source FileRestore.To`,
+	"it is about a task, whose key has ids, and whose result keeps the names of that time": `TaskRecord.Call
+		TaskRecord.Details TaskRecord.ID TaskRecord.Key TaskRecord.Kind TaskRecord.Request TaskRecord.State
+		TaskRecord.Title TaskRecord.Volume TaskRecord.Why`,
+	"it is about a restore from a repository, which knows volumes by id": `Repository.RestoreMode RestoredBackup.Name
+		SiteRestore.Failure StepFailure.Why WithheldAccess.Repository`,
+	"it is the maker of an invitation or a join token, which ends if that name is gone": `Maker.Node Maker.Token
+		Maker.User`,
+	"the leader asks the nodes for it again":                         "State.AdminTokenNodes",
+	"it is about the sealed secrets of a backup":                     "CatalogKey.Key SealedSecrets.Paths",
 	"it is about a key server, which follows its node to a new name": "KeyServer.Node KeyServer.URL ServerKey.Advert",
 	"it is for a login": `Export.CHAPUser Host.CHAPUser Host.MutualUser Receiver.ClientID Receiver.User User.Password
 		SecondFactor.Key State.SecondFactors`,

@@ -77,7 +77,11 @@ func runScript(t *testing.T, paths ...string) {
 	if err := os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	run := exec.CommandContext(t.Context(), node, paths...)
+
+	// The page opens a channel to its other tabs, and a real one would keep the process alive.
+	const noChannel = "--import=data:text/javascript,globalThis.BroadcastChannel=class{}"
+
+	run := exec.CommandContext(t.Context(), node, append([]string{noChannel}, paths...)...)
 	run.Dir = dir
 	if out, err := run.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)

@@ -15,7 +15,6 @@ globalThis.Node = class {
 }
 globalThis.document = { hidden: true, addEventListener() {}, createElement: tag => new Node(tag), createElementNS: (_, tag) => new Node(tag) }
 globalThis.addEventListener = () => {}
-globalThis.BroadcastChannel = class {} // A real one would keep the process alive.
 globalThis.location = { hash: '#/' }
 
 const load = file => import(pathToFileURL(file))

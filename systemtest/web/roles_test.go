@@ -85,7 +85,7 @@ func (b *browser) roles() {
 	}
 
 	as("otto", "operator")
-	if got := offered("nodes"); !slices.Equal(got, []string{"Transfer leadership…"}) {
-		b.t.Errorf("expected an operator to see only the transfer in Nodes and pools, got %q", got)
+	if got := offered("nodes"); !slices.Equal(got, []string{"Transfer leadership…", "Rebalance…"}) {
+		b.t.Errorf("expected an operator to see only the transfer and the rebalancing in Nodes and pools, got %q", got)
 	}
 }

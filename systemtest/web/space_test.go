@@ -56,7 +56,9 @@ func TestSpacePage(t *testing.T) {
 	b.call("POST", "/v1/schedules", `{"name":"daily","volumes":["pms-a"],"every_seconds":86400,"keep_last":1}`)
 	b.chooses("pms-a", "Rename…")
 	b.types("New name", "other")
-	b.meetsHarm("Rename", "Schedule daily will make no snapshots of other", "Token pms cannot use other")
+
+	// The default schedule keeps more than this one, so only the token is harmed.
+	b.meetsHarm("Rename", "Token pms cannot use other")
 	b.look("rename")
 	b.declinesHarm()
 	b.press("Rename")

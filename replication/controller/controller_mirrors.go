@@ -50,8 +50,9 @@ func (r *Controller) openMirror(e OpenMirror) {
 			Volume: e.Volume, Epoch: e.Epoch, Prior: e.Prior, Self: r.d.Self, Physical: r.d.Physical,
 			Tunables: r.d.Tunables,
 		},
-		Sessions: &epochSessions{r: r, epoch: e.Epoch}, Catalog: r.mirrorProposer, Log: r.log, Budget: r.d.Budget,
-		Notify: func(n mirror.Notice) { r.handleNotice(id, h, n) },
+		Sessions: &epochSessions{r: r, epoch: e.Epoch}, Log: r.log, Budget: r.d.Budget,
+		Catalog: openMirrorProposer{mirrorProposer: r.mirrorProposer, r: r, mirror: h},
+		Notify:  func(n mirror.Notice) { r.handleNotice(id, h, n) },
 		Resynced: func(n ids.Node, s mirror.ResyncStatus, err error) {
 			r.stepFor(id, h, ResyncEnded{Volume: id, Node: n, Epoch: h.epoch, Status: s, Now: time.Now(), Err: err})
 		},

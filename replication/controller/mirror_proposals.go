@@ -39,6 +39,27 @@ func (p mirrorProposer) Propose(ctx context.Context, b catalog.Body) (catalog.Re
 	return p.Proposer.Propose(ctx, b)
 }
 
+// openMirrorProposer passes the proposals of one mirror on, until Core has closed it. That mirror may see its sessions
+// end before it learns of its own end, and would then remove healthy members.
+type openMirrorProposer struct {
+	mirrorProposer
+	r      *Controller
+	mirror *mirrorHandle
+}
+
+// Propose implements catalog.Proposer. A closed mirror gets the same answer as if its context had ended.
+func (p openMirrorProposer) Propose(ctx context.Context, b catalog.Body) (catalog.Result, error) {
+	p.r.mu.Lock()
+	isClosed, cause := p.mirror.closed, p.mirror.cause
+	p.r.mu.Unlock()
+
+	if isClosed {
+		return catalog.Result{}, fmt.Errorf("%w: %w", catalog.ErrUnknown, cause)
+	}
+
+	return p.mirrorProposer.Propose(ctx, b)
+}
+
 // servedBatch is one command for the volumes of several mirrors.
 type servedBatch struct {
 	epoch   uint64

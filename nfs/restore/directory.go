@@ -47,6 +47,9 @@ func (r *restoreRun) restoreDirectory(ctx context.Context, p destination, old nf
 		return err
 	}
 	want := old.Attr
+	if err := r.checkPermissions(p, present, want); err != nil {
+		return err
+	}
 	if !r.Delete && !r.IsSoleWriter && existed { // it may have newer entries, so its old mtime would be wrong
 		want.Mtime = present.Attr.Mtime
 	}
@@ -216,5 +219,8 @@ func (r *restoreRun) mkdir(ctx context.Context, p destination, old nfs3.Attr) (*
 		return nil, nil
 	}
 	made, err := r.Live.Mkdir(ctx, nfs.Caller{}, p.nfsName(nil), createAttr(old, old.FileMode))
+	if err == nil {
+		r.notePristine(made.Node.Ref)
+	}
 	return &made.Node.Ref, err
 }

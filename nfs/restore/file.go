@@ -26,6 +26,9 @@ var errKept = errors.New("restore: the present file stays")
 func (r *restoreRun) restoreEntry(ctx context.Context, p destination, old nfs.File) error {
 	for range maxAttempts {
 		now, err := r.lookUp(p)
+		if err == nil && now == nil {
+			err = r.checkCreatable(p, old)
+		}
 		switch {
 		case err != nil:
 		case old.Attr.Type == nfs3.Directory:
@@ -37,7 +40,7 @@ func (r *restoreRun) restoreEntry(ctx context.Context, p destination, old nfs.Fi
 		}
 		switch {
 		case errors.Is(err, errKept):
-			return nil
+			return r.removePartialCopy(ctx, p, old)
 		case isIOError(err):
 			r.count(func(n *Report) { n.Failed.add(p.path) })
 			return nil
@@ -60,6 +63,9 @@ func (r *restoreRun) restoreEntry(ctx context.Context, p destination, old nfs.Fi
 // restoreSubdirectory restores a directory. The argument `now` is the live file with the same name, or nil.
 func (r *restoreRun) restoreSubdirectory(ctx context.Context, p destination, old nfs.File, now *nfs.File) error {
 	if now != nil && now.Attr.Type == nfs3.Directory {
+		if err := r.enterDirectory(p, *now); err != nil {
+			return err
+		}
 		return r.restoreDirectory(ctx, p, old, &now.Ref, true)
 	}
 	if now != nil {
@@ -366,7 +372,7 @@ func (r *restoreRun) restoreAttributes(ctx context.Context, now nfs.File, old nf
 
 // attributesDiffer tells whether two files differ in attributes that are restored.
 func attributesDiffer(a, b nfs3.Attr) bool {
-	return a.FileMode != b.FileMode || a.UID != b.UID || a.GID != b.GID || a.Mtime != b.Mtime
+	return !samePermissions(a, b) || a.Mtime != b.Mtime
 }
 
 // createAttr returns the attributes with which a file is created.

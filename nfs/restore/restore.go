@@ -66,6 +66,10 @@ type Config struct {
 	// Until protects recent changes: live files that were changed after this time are kept. Changes up to this time may
 	// be overwritten, because a snapshot preserves them. Until is ignored if it is zero.
 	Until nfs3.Time
+	// IsResumed says that this attempt continues an interrupted one, and so must not bring back what clients have
+	// deleted since. It then needs Former, unless To is set.
+	IsResumed bool
+	Former    *Former
 	// UsedSince is for a dry run: its report names the files that would be replaced or deleted although clients have
 	// written to them after this time. It is ignored if it is zero.
 	UsedSince nfs3.Time
@@ -93,6 +97,8 @@ type Report struct {
 	InUse    Names // files that clients have written to after Config.UsedSince, and that would be replaced or deleted
 	Newer    Names // files that stay because they were changed after Config.Until
 	Failed   Names // files that were not restored, because some of their data cannot be read or written
+	// MaybeDeleted has the missing files that were left out, because an earlier attempt may have restored them already.
+	MaybeDeleted Names
 }
 
 // Directories counts directories by what a restore has done with them, or would do.
@@ -122,6 +128,9 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 		directorySlots: make(chan struct{}, parallelDirectories-1), fileSlots: make(chan struct{}, parallelFiles-1),
 		buffers: semaphore.NewWeighted(maxBuffers)}
 	err := r.begin(blockwriter.AsFilling(ctx)) // Otherwise it would be throttled for the sake of its own writes.
+	if errors.Is(err, errKept) {
+		err = nil
+	}
 	return r.report, err
 }
 
@@ -135,6 +144,8 @@ type restoreRun struct {
 	// files, keyed by their inode number in the snapshot, so that their further names can be linked to them.
 	linking sync.Mutex
 	links   map[uint64]nfs.Ref
+
+	pristine sync.Map // the Refs of the live directories into which no earlier attempt has restored anything
 
 	mu     sync.Mutex // guards what follows
 	report Report
@@ -209,6 +220,13 @@ func (r *restoreRun) begin(ctx context.Context) error {
 		return err
 	}
 	root := r.Live.Root()
+	top, err := r.Live.Peek(root)
+	if err != nil {
+		return err
+	}
+	if err := r.enterDirectory(destination{path: "/"}, top); err != nil {
+		return err
+	}
 	switch {
 	case r.To != "":
 		return r.restoreToNewPath(ctx, old)
@@ -238,6 +256,9 @@ func (r *restoreRun) restoreToNewPath(ctx context.Context, old nfs.File) error {
 	}
 	at := p
 	at.name = fmt.Sprintf(".pmsapp-restored-%x-%x", old.Ref.Ino, old.Ref.Gen)
+	if err := r.checkUnfinished(p, at, old); err != nil {
+		return err
+	}
 	if err := r.restoreEntry(ctx, at, old); err != nil || r.DryRun {
 		return err
 	}
@@ -267,8 +288,16 @@ func (r *restoreRun) ensureParents(ctx context.Context, to string, above []nfs.F
 		case now != nil && now.Attr.Type != nfs3.Directory:
 			return p, private.Because(nfs3.ErrNotDir, "%s is no directory: %v", private.Path(at.path), nfs3.ErrNotDir)
 		case now != nil:
+			if err := r.enterDirectory(at, *now); err != nil {
+				return p, err
+			}
 			p = destination{dir: &now.Ref, path: at.path}
 			continue
+		case r.IsResumed && r.To != "":
+			return p, r.leaveOut(at)
+		}
+		if err := r.checkCreatable(at, nfs.File{}); err != nil {
+			return p, err
 		}
 		attr := nfs3.Attr{Type: nfs3.Directory, FileMode: 0o755}
 		if i+1 < len(above) {

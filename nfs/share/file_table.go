@@ -112,6 +112,20 @@ func (t *fileTable) idleSince(before int64) (inos []uint64, active bool) {
 	return inos, active
 }
 
+// markedFiles returns the files that have uncommitted times.
+func (t *fileTable) markedFiles() (inos []uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	for ino, f := range t.files {
+		if f.isMarked() {
+			inos = append(inos, ino)
+		}
+	}
+
+	return inos
+}
+
 // forgettable tells whether the entry can be removed from the table. The file must have no uncommitted times
 // (fileState.marked). Unless the parameter forced is true, it must also have no pending trim of its space past EOF. The
 // flag isTailZeroed may be lost, because it can be determined again.

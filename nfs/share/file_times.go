@@ -1,6 +1,7 @@
 package share
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"time"
@@ -98,6 +99,15 @@ func (s *Share) commitTimesLoop() {
 			}
 		}
 	}
+}
+
+// CommitTimes commits the times of all files that were written lately, and a ceiling above all times so far. Otherwise
+// a new leader would give those files the time of the failover, as if they had been written again.
+func (s *Share) CommitTimes(ctx context.Context) error {
+	s.commitTimesOfAll(s.files.markedFiles())
+	_, err := s.commitOps(ctx)
+
+	return err
 }
 
 // commitTimesOfAll calls commitTimes for many files at once, so that they share catalog commands. Each file has a

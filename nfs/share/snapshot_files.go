@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -83,6 +84,24 @@ func SnapshotRoot(snapshot ids.ID) uint64 { return SnapshotInode(snapshot, filet
 func (p *SnapshotFiles) LiveRef(r nfs.Ref) nfs.Ref {
 	r.Ino = (SnapshotInode(p.cfg.Snapshot, 0) ^ r.Ino) & (nfs.SnapshotInodes - 1)
 	return r
+}
+
+// RefOf is the inverse of LiveRef.
+func (p *SnapshotFiles) RefOf(live nfs.Ref) nfs.Ref {
+	live.Ino = SnapshotInode(p.cfg.Snapshot, live.Ino)
+	return live
+}
+
+// CallsSince returns a function that tells whether the live share has recorded the reply to a client's call since the
+// snapshot. It does so for each change of a name, an attribute or a lock, but not for writes or the zero nfs.Caller.
+func (p *SnapshotFiles) CallsSince(live *Share) func() bool {
+	// No tree has a later clock than this one, so only the numbers of the replies are compared.
+	then := p.tree.AsOf(math.MaxInt64)
+
+	return func() bool {
+		now, err := live.tree()
+		return err != nil || now.MayBeNewerThan(then)
+	}
 }
 
 // Err returns an error if the tree could not be read completely. The snapshot then has to be opened again.

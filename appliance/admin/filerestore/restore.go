@@ -272,13 +272,7 @@ func (b *Backend) copySnapshotFiles(ctx context.Context, r *restoreJob, o restor
 
 	var report restore.Report
 	var err error
-	cfg.Source, err = restore.WithRetry(ctx, func(ctx context.Context) (restore.Files, error) {
-		p, err := b.NFS.SnapshotFiles(ctx, o.v.ID, o.x.ID)
-		if err != nil {
-			return nil, share.SnapshotError(err)
-		}
-		return p, nil
-	})
+	cfg.Source, err = b.retryingFiles(ctx, o.x)
 	if err == nil {
 		report, err = r.copy(ctx, cfg)
 	}
@@ -289,6 +283,17 @@ func (b *Backend) copySnapshotFiles(ctx context.Context, r *restoreJob, o restor
 	b.endRestore(ctx, r, o, report, err)
 }
 
+// retryingFiles returns the files of a snapshot. Their calls wait while no node that has the snapshot can be reached.
+func (b *Backend) retryingFiles(ctx context.Context, x catalog.Snapshot) (restore.Files, error) {
+	return restore.WithRetry(ctx, func(ctx context.Context) (restore.Files, error) {
+		p, err := b.NFS.SnapshotFiles(ctx, x.Volume, x.ID)
+		if err != nil {
+			return nil, share.SnapshotError(err)
+		}
+		return p, nil
+	})
+}
+
 // prepareRestore takes the safety snapshot of the share, unless the files go to a new path, and records the restore. It
 // returns the configuration for copying the files.
 func (b *Backend) prepareRestore(ctx context.Context, r *restoreJob, o restoreSource, cfg restore.Config,
@@ -296,11 +301,13 @@ func (b *Backend) prepareRestore(ctx context.Context, r *restoreJob, o restoreSo
 	record := o.record
 	cfg, r.out.Before, err = withSafetySnapshot(cfg, func() (catalog.Snapshot, error) {
 		before, err := b.snapshotShareFirst(ctx, o.v, o.x)
-		if err == nil {
-			record.Before, record.Until = before.Name, before.Files.Clock
+		if err != nil {
+			return before, err
 		}
 
-		return before, err
+		record.Before, record.Until = before.Name, before.Files.Clock
+
+		return before, b.commitFileTimes(ctx, o.v)
 	})
 	if err != nil {
 		return cfg, err

@@ -3,6 +3,7 @@ package filerestore
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -11,7 +12,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
 )
 
@@ -151,7 +151,7 @@ func (b *Backend) insist(ctx context.Context, r *restoreJob, v catalog.Volume) e
 		}
 
 		err := b.continueRestore(ctx, r, now)
-		if err == nil || errors.Is(err, errGone) || time.Since(since) > resumeTimeout {
+		if err == nil || errors.Is(err, errCannotContinue) || time.Since(since) > resumeTimeout {
 			return err
 		}
 	}
@@ -159,7 +159,10 @@ func (b *Backend) insist(ctx context.Context, r *restoreJob, v catalog.Volume) e
 	return errNotServed(v)
 }
 
-var errGone = errors.New("its snapshot or backup was deleted")
+var (
+	errCannotContinue = errors.New("it was interrupted, and cannot go on")
+	errGone           = fmt.Errorf("%w: its snapshot or backup was deleted", errCannotContinue)
+)
 
 // continueRestore copies the remaining files, and ends the job. An error means that it could not begin.
 func (b *Backend) continueRestore(ctx context.Context, r *restoreJob, v catalog.Volume) error {
@@ -169,11 +172,14 @@ func (b *Backend) continueRestore(ctx context.Context, r *restoreJob, v catalog.
 		return err
 	}
 
-	if record.Before != "" {
-		cfg.Until = nfs3.TimeOf(time.Unix(0, record.Until))
-	}
+	cfg.IsResumed = true
 	if cfg, err = b.withTargetShare(ctx, v, cfg); err != nil {
 		return err
+	}
+	if record.Before != "" {
+		if cfg, err = b.withFormerFiles(ctx, v, cfg); err != nil {
+			return err
+		}
 	}
 
 	if record.Repository != "" {

@@ -136,7 +136,12 @@ func (r *restoreTracker) adopt(v catalog.Volume) (x *restoreJob, isNew bool) {
 func (x *restoreJob) copy(ctx context.Context, cfg restore.Config) (restore.Report, error) {
 	cfg.Copied = func(n int64) { x.copied.Add(n) }
 
-	return restore.Run(ctx, cfg)
+	report, err := restore.Run(ctx, cfg)
+	if err == nil {
+		err = errMaybeDeleted(report)
+	}
+
+	return report, err
 }
 
 // end records the result of a restore, unless one is already recorded. After api.ErrNoLeader another leader may be able

@@ -9,9 +9,10 @@ const (
 	firstLimit = 4 << 20
 	// leastTarget is the latency up to which a disk counts as fast, so that nothing is held back.
 	leastTarget = 15 * time.Millisecond
-	// overheadFactor is how many times the disk's overhead a command may take. The disk then moves data for five
-	// sixths of its time.
-	overheadFactor = 6
+	// A command may take mostFactor times the disk's overhead. Where that exceeds longLatency, as on a hard disk, the
+	// latency matters more than the last part of the rate, and the factor falls as far as leastFactor.
+	mostFactor, leastFactor = 5, 3
+	longLatency             = 50 * time.Millisecond
 	// A period lasts for at least leastPeriod, unless it is a probe, and has at least leastSamples commands.
 	leastPeriod, leastSamples = 50 * time.Millisecond, 3
 	// The time between probes is at least leastProbeGap, and probeGapFactor times the latency in a probe.
@@ -96,7 +97,7 @@ func (l *loadLimit) endProbe(probe point, now time.Duration) {
 // adapt moves the limit to the load at which commands take the target time. A light load does not raise it far, so the
 // next flood finds it in place.
 func (l *loadLimit) adapt() {
-	target := float64(max(leastTarget, overheadFactor*l.overhead))
+	target := float64(max(leastTarget, leastFactor*l.overhead, min(mostFactor*l.overhead, longLatency)))
 	fitting := int64(l.steady.load * min(target/l.steady.latency, 4))
 
 	if l.steady.latency <= target {

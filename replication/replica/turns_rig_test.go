@@ -35,6 +35,7 @@ type timedDisk struct {
 	head   chan struct{} // holds an element while a request is carried out
 	speed  atomic.Pointer[diskSpeed]
 
+	flushes     atomic.Int64
 	longestRead atomic.Int64 // in bytes; it changes only under mu
 
 	mu    sync.Mutex // guards bytes
@@ -86,9 +87,12 @@ func (d timedDevice) Zero(off, n int64) error {
 }
 
 func (d timedDevice) Flush(bool) error {
+	began := time.Now()
 	if took := d.speed.Load().flush; took != 0 {
 		d.occupy(took)
 	}
+	d.window.NoteFlush(time.Since(began))
+	d.flushes.Add(1)
 
 	return nil
 }
@@ -98,6 +102,37 @@ func (d timedDevice) Drop(int64, int64) error     { return nil }
 func (d timedDevice) Size() int64                 { return int64(len(d.bytes)) }
 func (d timedDevice) Grain() int                  { return 512 }
 func (d timedDevice) Window() *groupcommit.Window { return d.window }
+
+func (d timedDevice) Async(cached bool) vfs.AsyncFile {
+	if cached {
+		return nil
+	}
+
+	return timedBatches{disk: d}
+}
+
+// timedBatches is the part of asynchronous I/O that batches use. The requests of a batch enter the disk's queue
+// together, so no other one comes between them.
+type timedBatches struct {
+	vfs.AsyncFile
+	disk timedDevice
+}
+
+func (f timedBatches) IsDirect([]byte) bool { return true }
+func (f timedBatches) SupportsBatch() bool  { return true }
+
+func (f timedBatches) DoBatch(_ *vfs.AIOQueues, list []vfs.IO) {
+	var all sync.WaitGroup
+	for i := range list {
+		do := f.disk.WriteAt
+		if list[i].Read {
+			do = f.disk.ReadAt
+		}
+
+		all.Go(func() { list[i].Err = do(list[i].Data, list[i].Off, false) })
+	}
+	all.Wait()
+}
 
 type turnsNode struct {
 	place   catalog.Place
@@ -151,7 +186,7 @@ func (s *turnsSite) addNode() {
 	noErr(s.t, d.Mkdir("/state"))
 
 	store, err := OpenStore(Config{Dir: "/state", Cluster: ids.NewCluster(), Log: slog.New(slog.DiscardHandler),
-		disk: d})
+		MayWrite: func(int) bool { return true }, disk: d})
 	noErr(s.t, err)
 	pool, err := store.AddPool("/pool", true)
 	noErr(s.t, err)

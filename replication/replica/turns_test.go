@@ -22,7 +22,7 @@ func besideFlood(t *testing.T, speed diskSpeed, depth int) (latency time.Duratio
 		time.Sleep(6 * time.Second)
 
 		s.setSpeed(speed)
-		written, lasts := s.flood(copying, depth, 1<<20), time.Duration(600e6*int64(time.Second)/speed.rate)
+		written, lasts := s.flood(copying, depth, 1<<20), time.Duration(1500e6*int64(time.Second)/speed.rate)
 		time.Sleep(lasts / 4)
 
 		before := written.Load()
@@ -39,14 +39,14 @@ func besideFlood(t *testing.T, speed diskSpeed, depth int) (latency time.Duratio
 }
 
 func TestDepthOfANeighboursQueueHardlyDelaysASmallWrite(t *testing.T) {
-	// The small writes' own flushes take a part of the disk from the large ones.
+	// The disk's overhead is estimated from a few commands, so the results vary with the order of the goroutines.
 	for name, c := range map[string]struct {
 		speed        diskSpeed
 		factor, rate float64
 	}{
 		"slow":         {slowSpeed(), 3, 0.85},
-		"hard disk":    {diskSpeed{150e6, 15 * time.Millisecond}, 4, 0.55},
-		"consumer SSD": {diskSpeed{500e6, 5 * time.Millisecond}, 4, 0.55},
+		"hard disk":    {diskSpeed{150e6, 15 * time.Millisecond}, 4, 0.7},
+		"consumer SSD": {diskSpeed{500e6, 5 * time.Millisecond}, 4, 0.7},
 	} {
 		t.Run(name, func(t *testing.T) {
 			shallow, _ := besideFlood(t, c.speed, 1)
@@ -62,6 +62,31 @@ func TestDepthOfANeighboursQueueHardlyDelaysASmallWrite(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestSmallWriteSharesTheFlushOfANeighboursLargeOne(t *testing.T) {
+	onTurnsSite(t, 1, func(t *testing.T, s *turnsSite) {
+		n := s.nodes[0]
+		db, _ := s.volume(n)
+		copying, _ := s.volume(n)
+
+		// The pool learns that its flushes are slow, and both regions become active.
+		s.setSpeed(diskSpeed{500e6, 5 * time.Millisecond})
+		for range 10 {
+			noErr(t, writeTo(db, 0, filled(4096, 2)))
+			noErr(t, writeTo(copying, 0, filled(1<<20, 2)))
+		}
+
+		before, ended := n.disk.flushes.Load(), make(chan error)
+		go func() { ended <- writeTo(copying, 0, filled(1<<20, 3)) }()
+		time.Sleep(time.Millisecond) // The disk is in the middle of the large write.
+		noErr(t, writeTo(db, 0, filled(4096, 3)))
+		noErr(t, <-ended)
+
+		if got := n.disk.flushes.Load() - before; got != 1 {
+			t.Errorf("the two writes took %d flushes, want 1", got)
+		}
+	})
 }
 
 func TestWindowOfAStreamIsCopiedInStepsOnlyAtASharedDisk(t *testing.T) {

@@ -94,13 +94,14 @@ func (r *replica) holdFlushOf(c *peer.Call) (release func()) {
 		return func() {}
 	}
 
-	p, writers := r.snapshots.maintainer.pool, 2
-	if r.batchable(c, p) && c.Len <= maxShort {
-		writers = 1 // The runner of the short lane counts itself.
-	}
-	p.window.AddWriters(writers)
+	window := r.snapshots.maintainer.pool.window
+	r.flushers.Enter(window) // for the write
+	window.AddWriters(1)     // for the windows
 
-	return sync.OnceFunc(func() { p.window.AddWriters(-writers) })
+	return sync.OnceFunc(func() {
+		window.AddWriters(-1)
+		r.flushers.Leave(window)
+	})
 }
 
 // countFollowUp counts work that a command in progress has begun as a further command, until commandEnded is called.

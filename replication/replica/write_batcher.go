@@ -110,9 +110,9 @@ func (b *batcher) add(j job) {
 // runBatches executes the writes that are queued in a batchLane, batch by batch, until the lane is empty. If other jobs
 // wait and all workers are busy, it requeues itself behind these jobs.
 func (r *replica) runBatches(p *pool, l *batchLane) {
-	if l == &r.batches.short { // No flush waits for a batch of long writes, which may take many flush times.
-		p.window.AddWriters(1)
-		defer p.window.AddWriters(-1)
+	if l == &r.batches.short { // Long writes may take many flush times, so no flush waits for their data.
+		r.flushers.Enter(p.window)
+		defer r.flushers.Leave(p.window)
 	}
 
 	for x := r.nextBatch(p, l); x != nil; x = r.nextBatch(p, l) {

@@ -104,6 +104,24 @@ func (w *Window) AwaitTransfer(hasCome func() bool) {
 // AddWriters changes the number of writers that will soon ask for a flush.
 func (w *Window) AddWriters(n int) { w.writers.Add(int32(n)) }
 
+// Flushers counts those who will soon ask for the flush of one file. They are one writer for the disk's window, because
+// only one of them at a time reaches the disk. The zero value is ready for use, also concurrently.
+type Flushers struct{ count atomic.Int32 }
+
+// Enter counts the caller until it calls Leave with the same window.
+func (f *Flushers) Enter(w *Window) {
+	if f.count.Add(1) == 1 {
+		w.AddWriters(1)
+	}
+}
+
+// Leave undoes Enter.
+func (f *Flushers) Leave(w *Window) {
+	if f.count.Add(-1) == 0 {
+		w.AddWriters(-1)
+	}
+}
+
 // HoldFlush waits on a slow disk until a flush has as many callers as there are writers, for at most one flush time.
 func (w *Window) HoldFlush(callers func() int) {
 	for i := 0; i < pausesPerFlush && w.IsSlow() && callers() < int(w.writers.Load()); i++ {

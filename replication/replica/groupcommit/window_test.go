@@ -68,3 +68,31 @@ func TestFlushIsHeldForOtherWritersButNotForLong(t *testing.T) {
 		}
 	}
 }
+
+func TestFlushWaitsForOtherFilesButNotForItsOwn(t *testing.T) {
+	const flush = 8 * time.Millisecond
+
+	w, waited := windowOf(flush)
+	alone := func() int { return 1 }
+
+	var own, other Flushers
+	own.Enter(w)
+	own.Enter(w)
+	w.HoldFlush(alone)
+	if *waited != 0 {
+		t.Errorf("a flush has waited %v for a second writer of its own file, want no wait", *waited)
+	}
+
+	other.Enter(w)
+	own.Leave(w)
+	w.HoldFlush(alone)
+	if *waited != flush {
+		t.Errorf("a flush has waited %v for a writer of another file that never came, want %v", *waited, flush)
+	}
+
+	other.Leave(w)
+	w.HoldFlush(alone)
+	if *waited != flush {
+		t.Errorf("a flush has waited %v for a writer that had left, want no wait", *waited-flush)
+	}
+}

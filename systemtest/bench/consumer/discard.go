@@ -13,27 +13,39 @@ import (
 func countDiscard(ctx context.Context, s *site) error {
 	const size = 128 * mib
 
-	lun, err := s.newLUN(ctx, "guest", size)
-	if err != nil {
-		return err
-	}
+	// The disks have to lack their command for zeroing when the undo log is made, or it is not scrambled.
 	neighbour, err := s.newLUN(ctx, "neighbour", size)
 	if err != nil {
 		return err
 	}
+	if err := s.slowDown(neighbour); err != nil {
+		return err
+	}
 
+	// The steps of an undo log grow with the volume, so that has the size of a real guest's disk.
+	lun, err := s.newLUN(ctx, "guest", load.ColdSize)
+	if err != nil {
+		return err
+	}
+
+	lun.Size = size
 	lun.Content = make([]byte, size)
 	_, _ = contents.Read(lun.Content)
 	_, err = lun.Run(ctx, load.Case{Write: true, Bytes: mib, Depth: 4}, 0)
 	hourly := load.HourlySnapshot{Cluster: s.cluster, Volume: "guest"}
-	if err := errors.Join(err, hourly.Renew(ctx), s.slowDown(neighbour)); err != nil {
+	if err := errors.Join(err, hourly.Renew(ctx)); err != nil {
 		return err
 	}
 
-	behind, err := s.bytesBehind(neighbour, func() error { return lun.Unmap(0, size) })
+	var behind float64
+	cost, err := s.disks.Count(func() (err error) {
+		behind, err = s.bytesBehind(neighbour, func() error { return lun.Unmap(0, size) })
+		return err
+	})
 	if err != nil {
 		return err
 	}
+	report("bytes written for each byte of a discard under a snapshot", cost.Bytes/size, 1.2)
 	report("MiB that a write waits for beside a discard under a snapshot", behind/mib, 1.25)
 
 	clone := api.NewClone{Source: "guest", Snapshot: "hourly", Name: "former", OverSubscribe: true}

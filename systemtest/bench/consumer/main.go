@@ -43,7 +43,8 @@ var cases = []struct {
 	{"trace-postgres-directory", directories, countYoungTrace("postgres")},
 	{"trace-sqlite-directory", directories, countYoungTrace("sqlite")},
 	{"trace-mail-directory", directories, countYoungTrace("mail")},
-	{"rates", wholeDisks, compareRates},
+	{"rates", wholeDisks, withOtherVersion(measureRates)},
+	{"neighbours", wholeDisks, withOtherVersion(measureNeighbours)},
 }
 
 func main() {

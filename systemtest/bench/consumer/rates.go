@@ -31,15 +31,6 @@ type rateSide struct {
 	small *load.QEMU
 }
 
-// compareRates measures rates with QEMU, in turn with another version of the program if there is one.
-func compareRates(ctx context.Context, s *site) error {
-	if *beside == "" {
-		return measureRates(ctx, s)
-	}
-
-	return withSite(ctx, *beside, wholeDisks, func(other *site) error { return measureRates(ctx, s, other) })
-}
-
 func newRateSide(ctx context.Context, s *site) (*rateSide, error) {
 	large, err := s.newLUN(ctx, "large", load.ColdSize)
 	if err != nil {
@@ -60,6 +51,7 @@ func newRateSide(ctx context.Context, s *site) (*rateSide, error) {
 		s.snapshot(ctx, "large"), s.slowDown(small))
 }
 
+// measureRates measures rates with QEMU, on the sites in turn.
 func measureRates(ctx context.Context, sites ...*site) error {
 	var sides []*rateSide
 	for _, s := range sites {

@@ -93,6 +93,17 @@ func withSite(ctx context.Context, program string, kind poolKind, use func(*site
 	return use(s)
 }
 
+// withOtherVersion returns a case that gets a second site, of the program -beside, if there is one.
+func withOtherVersion(compare func(context.Context, ...*site) error) func(context.Context, *site) error {
+	return func(ctx context.Context, s *site) error {
+		if *beside == "" {
+			return compare(ctx, s)
+		}
+
+		return withSite(ctx, *beside, wholeDisks, func(other *site) error { return compare(ctx, s, other) })
+	}
+}
+
 func (s *site) closeLUNs() {
 	for _, lun := range s.luns {
 		lun.Close()

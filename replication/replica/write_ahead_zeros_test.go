@@ -90,6 +90,7 @@ func TestZerosAheadLeaveOutTheBlocksOfAWriteInProgress(t *testing.T) {
 	inStreamSite(t, true, func(x *streamSite) {
 		x.stream(0, streamEnd-streamWrite)
 		sector := x.command(inWindow+512, random(512))
+		sector.KeepReserve = true // It joins no batch, so that the stream's lane goes on while it is held.
 		release := x.holdWrite(func(_ string, _ []byte, off int64) bool { return off == sector.Off })
 		answer := begin(x.s, sector)
 		synctest.Wait()

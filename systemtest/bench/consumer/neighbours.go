@@ -160,4 +160,6 @@ func (n neighbours) writeBoth(ctx context.Context, depth int) (rate float64, too
 }
 
 // p90 returns the seconds within which nine of ten writes have ended.
-func p90(took []time.Duration) float64 { return slices.Sorted(slices.Values(took))[len(took)*9/10].Seconds() }
+func p90(took []time.Duration) float64 {
+	return slices.Sorted(slices.Values(took))[len(took)*9/10].Seconds()
+}

@@ -79,6 +79,7 @@ func (o office) makesHomeFolderWithQuota(client *nfsclient.Client, top nfs3.Hand
 	o.types("Name", "anna")
 	o.ticks("For a user")
 	o.types("Owner", "1000:100")
+	o.look("home-folder-form")
 	o.closes("Create")
 
 	home, err := client.Lookup(ctx, top, "anna")
@@ -93,10 +94,11 @@ func (o office) makesHomeFolderWithQuota(client *nfsclient.Client, top nfs3.Hand
 	o.Succeeds(client.Write(ctx, file.File, 0, []byte("Dear Bert"), nfs3.FileSync))
 
 	o.tab("Summary")
-	o.press("Set a quota")
+	o.press("Set a quota…")
 	o.types("Limit", "4K")
+	o.look("share-quota-form")
 	o.closes("Save")
-	o.sees("The default is 4K for each user", "At the limit")
+	o.sees("The default is 4 KiB for each user", "at the limit")
 	o.look("share-quotas")
 
 	o.call("POST", "/v1/shares/isos/quotas", `{"limit":"none"}`)

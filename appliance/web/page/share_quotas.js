@@ -1,8 +1,8 @@
 // @ts-check
 // The users of a share: what their files take, and their quotas.
 import { path } from './api.js'
-import { bytes, shell } from './format.js'
-import { hintLine, table } from './parts.js'
+import { bytes, parseSize, shell } from './format.js'
+import { badge, hintLine, table } from './parts.js'
 import { form } from './form.js'
 import { dialogButton } from './dialog.js'
 import { card } from './widgets.js'
@@ -21,15 +21,21 @@ const quotaButton = s => dialogButton(`Set a quota in ${s.name}`, () => form({
   cli: (/** @type {Values} */ f) => `pmsapp share quota ${shell(s.name)} ${shell(f.limit || 'LIMIT')} --user ${shell(f.user || 'UID')}`,
 }), { text: 'Set a quota' })
 
-/** @type {(u: UserUsage) => string} */
+/** @type {(u: UserUsage) => any} */
 function stateOf(u) {
   if (!u.near || !u.limit) return ''
-  return u.used >= u.limit ? 'At the limit' : 'Near the limit'
+  return u.used >= u.limit ? badge('bad', 'at the limit') : badge('busy', 'near the limit')
 }
 
+/**
+ * limitText writes a limit like the sizes beside it. The word "unlimited" stays as it is.
+ * @type {(limit: string) => string}
+ */
+const limitText = limit => parseSize(limit) > 0 ? bytes(parseSize(limit)) : limit
+
 /** @param {Share} s */
-export const users = s => card('Users and quotas', { icon: 'hosts', key: 'quotas', actions: quotaButton(s) },
-  s.quotas?.default && hintLine(`The default is ${s.quotas.default} for each user, except root and the anonymous user.`),
+export const users = s => card('Users and quotas', { icon: 'user', key: 'quotas', actions: quotaButton(s) },
+  s.quotas?.default && hintLine(`The default is ${limitText(s.quotas.default)} for each user, except root and the anonymous user.`),
   table('Users', ['User', 'Used', 'Limit', 'State'], (s.users ?? []).map(u => ({ key: String(u.uid), cells: [
     String(u.uid), bytes(u.used), u.limit ? bytes(u.limit) : 'none', stateOf(u)] })),
   'No user has data here yet.'))

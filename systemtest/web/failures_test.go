@@ -24,10 +24,11 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/monitor/notify"
 	"github.com/pmsapp/pmsapp/replication/initiator"
+	"github.com/pmsapp/pmsapp/systemtest/rig/loop"
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
 
-// smallDisk mounts a file system of so many MiB, and returns its directory.
+// smallDisk mounts a file system of so many MiB in memory, and returns its directory.
 func smallDisk(t *testing.T, mib int) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -169,7 +170,11 @@ func steady(c *config.Config) {
 // last snapshot meanwhile (invariant 28).
 func TestFullPoolHeadlines(t *testing.T) {
 	t.Parallel()
-	pools, more := []string{smallDisk(t, 192), smallDisk(t, 192)}, []string{smallDisk(t, 1024), smallDisk(t, 1024)}
+
+	// A cluster with pools in memory is never healthy.
+	pools := []string{loop.MountExt4OfSize(t, 224<<20), loop.MountExt4OfSize(t, 224<<20)}
+	more := []string{loop.MountExt4OfSize(t, 1<<30), loop.MountExt4OfSize(t, 1<<30)}
+
 	o := newOffice(t, testsite.Options{Nodes: 3, Witness: true, Change: func(i int, c *config.Config) {
 		steady(c) // only the leader's memory has the growth of guests
 		if i < 2 {

@@ -24,6 +24,25 @@ type try struct{ types, errors map[string]string }
 
 type fieldTexts = map[string]string
 
+// namedBelow stands for the error of a field that is sent as one of several in a single field of the request. The error
+// is shown below the form, and must name the field.
+const namedBelow = "named below the form"
+
+// hostTimeoutTries has a missing initiator, and then one invalid timeout after the other.
+func hostTimeoutTries() []try {
+	all := []try{{fieldTexts{"host": "*", "initiator": ""}, fieldTexts{"initiator": "required"}}}
+
+	previous := "initiator"
+	for _, name := range []string{"login_timeout", "logout_timeout", "noop_interval", "noop_timeout",
+		"recovery_timeout"} {
+		field := "hosts." + name
+		all = append(all, try{fieldTexts{"host": "esx1", previous: "", field: "soon"}, fieldTexts{field: namedBelow}})
+		previous = field
+	}
+
+	return all
+}
+
 // tries returns invalid input for every form of the page with text fields, by the beginning of the form's key. The
 // entry "free" marks a field that accepts every input. server is a valid address for a mail receiver.
 func tries(server string) map[string][]try {
@@ -105,13 +124,14 @@ func tries(server string) map[string][]try {
 			{fieldTexts{"class": markup}, fieldTexts{"class": "lower-case letters"}}},
 		"join-disks": {{fieldTexts{"class": markup, "confirm": "another"},
 			fieldTexts{"class": "lower-case letters", "confirm": "Type "}}},
-		"set-pool-class":  {{fieldTexts{"class": markup}, fieldTexts{"class": "lower-case letters"}}},
-		"set-pool-bounds": {{fieldTexts{"size": markup}, fieldTexts{"size": "with its unit"}}},
-		"set-room":        {{fieldTexts{"room": markup}, fieldTexts{"room": "is not one word"}}},
-		"replace-pool":    {{fieldTexts{"by": "srv"}, fieldTexts{"by": "Type the whole path"}}},
-		"rights":          {{fieldTexts{"lock_days": "ever"}, fieldTexts{"lock_days": "Type a number"}}},
-		"remove-node":     {{fieldTexts{"confirm": "another"}, fieldTexts{"confirm": "Type "}}},
-		"replace-node":    {{fieldTexts{"confirm": "another"}, fieldTexts{"confirm": "Type "}}},
+		"set-pool-bounds": {{fieldTexts{"size": markup, "reserve": markup},
+			fieldTexts{"size": "with its unit", "reserve": "with its unit"}}},
+		"set-pool-class": {{fieldTexts{"class": markup}, fieldTexts{"class": "lower-case letters"}}},
+		"set-room":       {{fieldTexts{"room": markup}, fieldTexts{"room": "is not one word"}}},
+		"replace-pool":   {{fieldTexts{"by": "srv"}, fieldTexts{"by": "Type the whole path"}}},
+		"rights":         {{fieldTexts{"lock_days": "ever"}, fieldTexts{"lock_days": "Type a number"}}},
+		"remove-node":    {{fieldTexts{"confirm": "another"}, fieldTexts{"confirm": "Type "}}},
+		"replace-node":   {{fieldTexts{"confirm": "another"}, fieldTexts{"confirm": "Type "}}},
 		"sftp-server": {{fieldTexts{"address": "sftp://u:secret@nas/a"},
 			fieldTexts{"address": "without a password"}}},
 		"repository-directory": {{fieldTexts{"name": markup, "address": "usb", "limit": "fast"},
@@ -140,15 +160,19 @@ func tries(server string) map[string][]try {
 			{fieldTexts{"user": "a:b", "password": "x"}, fieldTexts{"user": "cannot have a colon"}},
 			{fieldTexts{"url": "", "directory": markup}, fieldTexts{"directory": "not an absolute path"}},
 			{fieldTexts{"directory": "/none", "own_ca": "on", "ca": markup}, fieldTexts{"ca": "no certificate"}}},
-		"file-name": {{fieldTexts{"name": "a/b"}, fieldTexts{"name": "cannot have a slash"}}},
+		"file-name-folder": {{fieldTexts{"name": "a/b", "for_user": "on", "owner": "anna", "mode": "rwx"},
+			fieldTexts{"name": "cannot have a slash", "owner": "Type numbers", "mode": "digits"}}},
+		"quota": {{fieldTexts{"user": "anna", "limit": ""}, fieldTexts{"user": "Type a number", "limit": "required"}},
+			{fieldTexts{"user": "1000", "limit": "much"}, fieldTexts{"limit": "much"}}},
 		"standby-invite": {{fieldTexts{"addresses": "office"}, fieldTexts{"addresses": "no address with a port"}},
 			{fieldTexts{"volumes": ""}, fieldTexts{"volumes": "Type at least one"}}},
 		"standby-pair": {{fieldTexts{"token": markup}, fieldTexts{"token": "no invitation"}},
 			{fieldTexts{"limit": "fast", "addresses": markup},
 				fieldTexts{"limit": "with a unit", "addresses": "no address with a port"}}},
-		"certificate":  {{fieldTexts{}, fieldTexts{"password": "free"}}}, // TestProtection uploads wrong files
-		"cluster-name": {{fieldTexts{"name": long}, fieldTexts{"name": "at most 64"}}},
-		"timeout":      {{fieldTexts{"value": "soon"}, fieldTexts{"value": "soon"}}},
+		"certificate":   {{fieldTexts{}, fieldTexts{"password": "free"}}}, // TestProtection uploads wrong files
+		"cluster-name":  {{fieldTexts{"name": long}, fieldTexts{"name": "at most 64"}}},
+		"timeout":       {{fieldTexts{"value": "soon"}, fieldTexts{"value": "soon"}}},
+		"host-timeouts": hostTimeoutTries(),
 		"receiver": {{fieldTexts{"mail": ""}, fieldTexts{"mail": "required", "to": "required", "password": "required"}},
 			{fieldTexts{"mail": "ftp://mail", "to": "ops@example.com", "password": "x"},
 				fieldTexts{"mail": "begins with"}},
@@ -206,6 +230,10 @@ func TestForms(t *testing.T) {
 
 	f := forms{browser: b, tries: tries("smtps://" + mailer.Addr().String()), met: map[string]bool{}}
 	seen := []string{"#/", "#/repairs/add-repository"} // a restore has the same forms, with fewer fields
+
+	// No link leads here, because the guide offers only a machine that has just joined as the successor of a node.
+	seen = append(seen, "#/repairs/replace-node?node=node2&by=node1")
+
 	for i := 0; i < len(seen); i++ {
 		f.view(seen[i])
 		links := b.list(`[...document.querySelectorAll('#top nav a')].map(a => a.hash)`)
@@ -274,6 +302,9 @@ func (f *forms) form(address, key string) {
 			kind = k
 		}
 	}
+	if kind == "" {
+		kind = key // so that each form without tries is reported
+	}
 	if len(fields) == 0 || f.met[kind] {
 		return
 	}
@@ -308,6 +339,9 @@ func (f *forms) form(address, key string) {
 		f.until("an answer of "+key, "%s", `!`+at+`.querySelector('[type=submit]').disabled`)
 		for field, text := range try.errors {
 			got := f.list(`[` + at + `.elements[` + fmt.Sprintf("%q", field) + `].wrong.textContent]`)[0]
+			if text == namedBelow {
+				got, text = f.list(`[` + at + `.innerText]`)[0], field+": "
+			}
 			if got == "" || !strings.Contains(got, text) {
 				f.t.Errorf("%s, %s: %q in %s: %q is said there; the form says: %q", address, key,
 					fmt.Sprintf("%.40s", try.types[field]), field, got, f.list(`[`+at+`.innerText]`))

@@ -26,6 +26,10 @@ func (b *browser) hostScripts(c *local.Cluster) {
 			b.until("the file for "+s.For, `decodeURIComponent(document.querySelector('dialog a[download]').href
 				.replace(/^.*?,/, '')) === %q`, text+"\n")
 		}
+
+		if s.For == "samba" {
+			b.look("host script for Samba")
+		}
 	}
 	b.closes("Close")
 }

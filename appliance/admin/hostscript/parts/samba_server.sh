@@ -68,7 +68,7 @@ END_OF_FILE
 }
 
 # Samba ignores an included file that is missing. So the directories are named here, or its tools would then keep
-# accounts on the guest's own disk. Likewise, nmbd would start at a boot before the volume is mounted.
+# accounts on the guest's own disk. No client needs nmbd, which would start at a boot without the volume.
 point_samba_to_volume() {
   wanted="# The configuration is on the volume, in the included file.
 [global]
@@ -78,7 +78,8 @@ point_samba_to_volume() {
   include = $server/smb.conf"
   [ "$wanted" != "$(cat /etc/samba/smb.conf)" ] || return 0
 
-  systemctl stop smbd.service nmbd.service
+  systemctl stop smbd.service
+  systemctl disable --quiet --now nmbd.service
   [ -e /etc/samba/smb.conf.before-pmsapp ] || cp -p /etc/samba/smb.conf /etc/samba/smb.conf.before-pmsapp
   echo "$wanted" | put_file /etc/samba/smb.conf 644
 }

@@ -158,7 +158,11 @@ func (s *site) callAndAccept(x step, afterRefusal func()) (refusals map[api.Harm
 			rejection = s.call(x, accepted)
 			isAboutNobody := func(h api.Harm) bool { return h.Kind == api.CutsHost && len(h.Hosts) == 0 }
 
-			return rejection == nil || x.has("cuts") || len(rejection.Harms) != 1 || !isAboutNobody(rejection.Harms[0]), nil
+			if rejection == nil || x.has("cuts") {
+				return true, nil
+			}
+
+			return len(rejection.Harms) != 1 || !isAboutNobody(rejection.Harms[0]), nil
 		})
 		if rejection == nil {
 			return refusals, nil

@@ -33,12 +33,18 @@ func userOf(c *peer.Call) windowUser { return windowUser{c.Volume, c.Len > ioloo
 // usesWindow reports whether a command is counted by a commandWindow.
 func usesWindow(c *peer.Call) bool { return c.Kind.HasData() || c.Kind == peer.Zero }
 
+// heldCommands are the commands of one user that wait for a place. There may be thousands, so they are never searched.
+type heldCommands struct {
+	user windowUser
+	ops  []*op // the oldest first; never empty
+}
+
 // commandWindow counts the reads and writes under way in a session. The zero value is empty.
 type commandWindow struct {
 	mu        sync.Mutex // guards the fields below
 	total     int
 	places    map[windowUser]int
-	held      []*op // the oldest first
+	held      []heldCommands // one for each user that has some
 	latest    windowUser
 	sharedFor int // commands
 }
@@ -60,9 +66,7 @@ func (w *commandWindow) enter(o *op) bool {
 	w.latest = user
 
 	if o.call.Class() == peer.ClassPrompt && !w.admits(user) {
-		o.heldAt = time.Now()
-		w.held = append(w.held, o)
-
+		w.hold(user, o)
 		return false
 	}
 
@@ -70,6 +74,17 @@ func (w *commandWindow) enter(o *op) bool {
 	w.places[user]++
 
 	return true
+}
+
+func (w *commandWindow) hold(user windowUser, o *op) {
+	i := slices.IndexFunc(w.held, func(h heldCommands) bool { return h.user == user })
+	if i < 0 {
+		i = len(w.held)
+		w.held = append(w.held, heldCommands{user: user})
+	}
+
+	o.heldAt = time.Now()
+	w.held[i].ops = append(w.held[i].ops, o)
 }
 
 // leave is called when a command has ended. It returns the command that gets its place, or nil.
@@ -86,18 +101,23 @@ func (w *commandWindow) leave(c *peer.Call) *op {
 
 	// The user with the fewest places goes first, so one with held commands is never left without any.
 	next, fewest := -1, 0
-	for i, o := range w.held {
-		places := w.places[userOf(o.call)]
+	for i, h := range w.held {
+		places := w.places[h.user]
 		if next < 0 || places < fewest {
 			next, fewest = i, places
 		}
 	}
-	if next < 0 || !w.admits(userOf(w.held[next].call)) {
+	if next < 0 || !w.admits(w.held[next].user) {
 		return nil
 	}
 
-	o := w.held[next]
-	w.held = slices.Delete(w.held, next, next+1)
+	h := &w.held[next]
+	o := h.ops[0]
+	h.ops[0], h.ops = nil, h.ops[1:]
+	if len(h.ops) == 0 {
+		w.held = slices.Delete(w.held, next, next+1)
+	}
+
 	w.total++
 	w.places[userOf(o.call)]++
 	o.held = time.Since(o.heldAt)

@@ -43,6 +43,9 @@ func New(ctx context.Context, c *local.Cluster, volume string, size int64, on []
 // Export is like New, for a volume that exists.
 func Export(ctx context.Context, c *local.Cluster, volume string, size int64) (*Disk, error) {
 	lun, err := c.Client().Export(ctx, api.NewLUN{Volume: volume, Everybody: true})
+	if err != nil { // Releases before 0.7.0, which benchmarks compare with, refuse the field and admit everybody.
+		lun, err = c.Client().Export(ctx, api.NewLUN{Volume: volume})
+	}
 	if err != nil {
 		return nil, err
 	}

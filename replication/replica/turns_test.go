@@ -178,8 +178,17 @@ func TestCopyDoesNotStarveAndWriteNamesItsNeighbour(t *testing.T) {
 			must(t, n.session, write(db, 0, filled(4096, 2), 1))
 		}
 
-		if got := must(t, n.session, write(db, 0, filled(4096, 2), 1)).Disk; got.Neighbour != neighbour {
-			t.Errorf("the write has waited %v for %v, want the volume %v", got.Took, got.Neighbour, neighbour)
+		// A write that comes between two batches of the neighbour does not wait.
+		var longest peer.DiskWait
+		for range 10 {
+			got := must(t, n.session, write(db, 0, filled(4096, 2), 1)).Disk
+			if got.Took > longest.Took {
+				longest = got
+			}
+			time.Sleep(20 * time.Millisecond)
+		}
+		if longest.Neighbour != neighbour {
+			t.Errorf("a write has waited %v for %v, want the volume %v", longest.Took, longest.Neighbour, neighbour)
 		}
 
 		chunk, began := write(db, 0, filled(256<<10, 2), 1), time.Now()

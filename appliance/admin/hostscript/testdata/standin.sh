@@ -208,7 +208,8 @@ case $call in
     add pools "$4" ;;
 
   'virsh --connect qemu:///system pool-autostart '* | 'esxcli storage filesystem rescan' | 'auto-backup.sh ') ;;
-  'systemctl stop smbd.service nmbd.service' | 'systemctl restart avahi-daemon.service') ;;
+  'systemctl stop smbd.service' | 'systemctl disable --quiet --now nmbd.service') ;;
+  'systemctl restart avahi-daemon.service') ;;
   'udevadm '* | 'systemctl daemon-reload' | 'systemctl enable '* | 'multipathd reconfigure' | 'multipath -f '*) ;;
   'sleep '*)
     read -r now _ <../proc/uptime

@@ -27,7 +27,7 @@ func (m *machine) raw(v *volume, index int, change func(b []byte)) bool {
 	}
 	m.d.mu.Lock()
 	defer m.d.mu.Unlock()
-	n, err := m.d.find(path)
+	n, err := m.d.lookUp(path) // Damage has to be undone after a death, too, because the cache may outlive it.
 	if err != nil {
 		return false
 	}
@@ -94,11 +94,12 @@ func (m *machine) damageUnlessSuspect(v *volume, index int) error {
 // damage flips a bit of a block, or removes the block, unless it is zeros. It checks that a read notices the
 // corruption, and restores the block.
 func (m *machine) damage(v *volume, index int) error {
+	if m.d.dead() {
+		return errCrashed
+	}
+
 	var was []byte
 	if !m.raw(v, index, func(b []byte) { was = bytes.Clone(b) }) {
-		if m.d.dead() {
-			return errCrashed
-		}
 		return nil // the block is a hole
 	}
 	r := m.node.pools[0].find(v.spec.Volume)

@@ -192,6 +192,12 @@ func (d *memDisk) find(path string) (*memNode, error) {
 	if d.dead() {
 		return nil, errCrashed
 	}
+
+	return d.lookUp(path)
+}
+
+// lookUp is find for the test itself, which also reaches the files of a dead machine.
+func (d *memDisk) lookUp(path string) (*memNode, error) {
 	n := d.root
 	for name := range strings.SplitSeq(strings.Trim(path, "/"), "/") {
 		if name == "" {

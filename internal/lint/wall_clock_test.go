@@ -19,13 +19,13 @@ var wallClockReaders = map[string]string{
 		accounts.RecordNow auditlog.add auditlog.submitSummaries standby.saveVolumes
 		notify.SendTest monitor.TestReceiver nodes.SetTunables volumes.takeForCaller
 		volumes.TakeSafetySnapshot outages.recordOutage schedules.takeSnapshots catalogbackup.tryServer
-		catalogcheck.record auditlog.Submission`,
+		catalogcheck.record auditlog.Submission filerestore.recordEnd`,
 	"it dates the record of a task, on which no work depends; a date in the future only delays the result": `
 		monitor.commit`,
 	"it dates the commands that bring no time of their own": `
 		cluster.Propose memcluster.apply`,
 	"it only measures a duration within the process, by the monotonic reading": `
-		accounts.checkAppCode accounts.checkRecoveryCode filerestore.findOrStart replace.recordRemoval
+		accounts.checkAppCode accounts.checkRecoveryCode replace.recordRemoval
 		standby.newRound standby.serveVolumes homeaddress.HandleHeartbeat homeaddress.placeAddress
 		homeaddress.commitWishes homeaddress.collectState notify.updateAlarms notify.step schedules.showSchedule
 		schedules.awaitFreezes schedules.freezeNow schedules.Loops schedules.runSchedules schedules.Warnings
@@ -42,7 +42,7 @@ var wallClockReaders = map[string]string{
 		leaderaffinity.whereToLead leaderaffinity.moveToVerdict storage.superviseScrubs`,
 	"it only decides what people are shown": `
 		backup.summarizeRepository standby.preparePromotion nodes.KeysWaitFor pools.updateRepairs storage.spaceOf
-		admin.Facts admin.showVolume admin.acknowledgeRepairs
+		admin.Facts admin.showVolume admin.acknowledgeRepairs nodes.joinTasks
 		admin.warnings admin.acknowledgeReductions requests.proposeAnnounced`,
 	"it makes a change of keys wait for a machine that joins, and an admin can end that machine's token": `
 		cluster.distributeKeys`,

@@ -14,7 +14,7 @@ import { bulkAction } from './bulk_action.js'
 import { adminTokenChoice, consentTo, lastCopiesNote, planOf, sentences } from './evacuation_plan.js'
 
 /** @import { Guide, Member, Status, Step, Values } from './guide.js' */
-/** @import { adminTokenChoice, Plan } from './evacuation_plan.js' */
+/** @import { Plan } from './evacuation_plan.js' */
 
 /**
  * pickNode is the step in which users choose a node.

@@ -18,7 +18,7 @@ func faultsOfWrites() []plantedFault {
 		writeBatch, "case x.needs.sequence:", "case x.needs.sequence && !ON:",
 	}, {
 		"the data goes with the first flush", "TestBurstCrashPoints",
-		writeBatch, "r.saveOldBytes(x, ahead)", "SAME; if ON { vfs.DoBatch(r.data, r.aioQueues(), x.plainWrites()) }",
+		writeBatch, "r.saveOldBytes(x)", "SAME; if ON { vfs.DoBatch(r.data, r.aioQueues(), x.plainWrites()) }",
 	}}
 }
 

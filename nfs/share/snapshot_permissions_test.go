@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,7 +22,7 @@ import (
 type office struct {
 	served
 	t                *testing.T
-	old              *SnapshotFiles
+	old              atomic.Pointer[SnapshotFiles] // it is set while the server runs
 	alice, bob, root *nfsclient.Client
 	top              nfs3.Handle
 }
@@ -35,7 +36,7 @@ func (o *office) ByShare(context.Context, ids.Volume) (*nfs.Export, error) {
 
 func (o *office) List() []nfs.Snapshot { return []nfs.Snapshot{{ID: ids.ID{1}, Name: "old"}} }
 
-func (o *office) Open(context.Context, ids.ID) (nfs.SnapshotShare, error) { return o.old, nil }
+func (o *office) Open(context.Context, ids.ID) (nfs.SnapshotShare, error) { return o.old.Load(), nil }
 
 func (o *office) LiveDirs(file, likely nfs.Ref) ([]nfs.Ref, error) {
 	return o.share.DirsOf(file, likely)
@@ -78,8 +79,8 @@ func newOffice(t *testing.T) *office {
 	}
 	o.save("team/notes", 0o644)
 
-	o.old = OpenSnapshot(SnapshotConfig{Snapshot: ids.ID{1}, Tree: w.now(), Device: s.cfg.Device, Time: time.Now(),
-		Confirm: s.Confirm})
+	o.old.Store(OpenSnapshot(SnapshotConfig{Snapshot: ids.ID{1}, Tree: w.now(), Device: s.cfg.Device, Time: time.Now(),
+		Confirm: s.Confirm}))
 
 	return o
 }

@@ -10,8 +10,8 @@ require (
 	github.com/alecthomas/kong v1.17.0
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/boombuler/barcode v1.2.0
-	github.com/chromedp/cdproto v0.162.8
-	github.com/chromedp/chromedp v0.25.0
+	github.com/chromedp/cdproto v0.162.10
+	github.com/chromedp/chromedp v0.25.2
 	github.com/container-storage-interface/spec v1.14.0
 	github.com/danielgtaylor/huma/v2 v2.42.0
 	github.com/getkin/kin-openapi v0.154.0

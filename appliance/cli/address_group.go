@@ -23,7 +23,7 @@ type addressGroupCmds struct {
 type addressGroupListCmd struct{}
 
 func (addressGroupListCmd) examples() []example {
-	return []example{{"List the address groups:", "pmsapp address-group list"}}
+	return []example{{line: "pmsapp address-group list"}}
 }
 
 func (addressGroupListCmd) Run(e *env, c *api.Client) error {
@@ -50,10 +50,7 @@ type addressGroupSetCmd struct {
 }
 
 func (addressGroupSetCmd) examples() []example {
-	return []example{
-		{"Add a machine to an address group, or replace its addresses:",
-			"pmsapp address-group set esx esx1 192.168.1.31"},
-	}
+	return []example{{line: "pmsapp address-group set esx esx1 192.168.1.31"}}
 }
 
 func (cmd addressGroupSetCmd) Run(e *env, c *api.Client) error {
@@ -70,7 +67,7 @@ type addressGroupRemoveCmd struct {
 }
 
 func (addressGroupRemoveCmd) examples() []example {
-	return []example{{"Take a machine out of an address group:", "pmsapp address-group remove esx esx1"}}
+	return []example{{line: "pmsapp address-group remove esx esx1"}}
 }
 
 func (cmd addressGroupRemoveCmd) Run(e *env, c *api.Client) error {

@@ -38,16 +38,9 @@ func (auditListCmd) examples() []example {
 // Help implements kong.HelpProvider.
 func (auditListCmd) Help() string {
 	return "The result of a failure is the error's code, such as \"token\" for a wrong password. The result " +
-		"\"unfinished\" means that it is unknown whether a change took effect, or that a login was waiting for " +
-		"its second factor. A failed login names a user only if that user exists. After four repeated logins or " +
-		"failures, further ones are counted in one entry every 1 to 15 minutes. Repeated downloads can also " +
-		"share one entry.\n\n" +
-		"The log has six parts. They hold about 80,000 changes by users, 90,000 by the admin token, 390,000 by " +
-		"programs, 40,000 failed changes, 180,000 logins, and 80,000 failed logins. One program can therefore " +
-		"push out the changes of other programs. The list says when a part has dropped entries.\n\n" +
-		"After a failover, a repeated change can appear twice. Without a quorum, up to 4,096 entries wait on " +
-		"each node's disk. A node that loses power also loses the repeats that it has counted in the last " +
-		"minutes."
+		"\"unfinished\" means that it is unknown whether a change took effect, or that a login was waiting for its " +
+		"second factor. Repeated logins, failures and downloads can share one entry.\n\n" +
+		"One program can push the changes of other programs out of the log. The list says when entries were dropped."
 }
 
 func (cmd auditListCmd) Run(e *env, c *api.Client) error {
@@ -104,17 +97,13 @@ type auditExportCmd struct {
 }
 
 func (auditExportCmd) examples() []example {
-	return []example{
-		{"Save a year for an auditor:", "pmsapp audit export audit-2027.csv --since 2027-01-01 --until 2027-12-31"},
-	}
+	return []example{{line: "pmsapp audit export audit-2027.csv --since 2027-01-01 --until 2027-12-31"}}
 }
 
 // Help implements kong.HelpProvider.
 func (auditExportCmd) Help() string {
-	return "The columns are number, time, kind, who, from, node, action, call, result, count and first. Times " +
-		"are in UTC. An entry can stand for several repeats: \"count\" says how many there were between " +
-		"\"first\" and \"time\". The action of a failed change begins with \"failed:\". Text that looks like a " +
-		"spreadsheet's formula gets an apostrophe in front."
+	return "Times are in UTC. An entry can stand for several repeats: \"count\" says how many there were between " +
+		"\"first\" and \"time\"."
 }
 
 func (cmd auditExportCmd) Run(e *env, c *api.Client) error {

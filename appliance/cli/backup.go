@@ -32,16 +32,12 @@ type backupCreateCmd struct {
 }
 
 func (backupCreateCmd) examples() []example {
-	return []example{{"Back up volumes now:", "pmsapp backup create vm1 vm2 --to offsite"}}
+	return []example{{line: "pmsapp backup create vm1 vm2 --to offsite"}}
 }
 
 // Help implements kong.HelpProvider.
 func (backupCreateCmd) Help() string {
-	return "A volume's first backup slows to 32 MiB/s while guests are busy. Backups are quicker if the disk of " +
-		"each node's state directory has space for a cache: 80 MiB for each TiB of backups. That cache takes at " +
-		"most 512 MiB, and never uses space that the catalog needs.\n\n" +
-		"If the connection to the repository breaks, a backup waits for up to 5 minutes. After a longer break, " +
-		"it resumes from its last checkpoint."
+	return "A volume's first backup slows to 32 MiB/s while guests are busy."
 }
 
 func (cmd backupCreateCmd) Run(e *env) error {
@@ -61,10 +57,7 @@ type backupListCmd struct {
 }
 
 func (backupListCmd) examples() []example {
-	return []example{
-		{"List the backups of a volume:", "pmsapp backup list vm1"},
-		{"List the complete runs:", "pmsapp backup list --runs"},
-	}
+	return []example{{line: "pmsapp backup list vm1"}}
 }
 
 func (cmd backupListCmd) Run(e *env) error {
@@ -182,7 +175,7 @@ func stableBackupName(b api.Backup) api.BackupName {
 type backupShowCmd struct{ backupArgs }
 
 func (backupShowCmd) examples() []example {
-	return []example{{"See what a backup has read and sent:", "pmsapp backup show vm1 latest"}}
+	return []example{{line: "pmsapp backup show vm1 latest"}}
 }
 
 func (cmd backupShowCmd) Run(e *env) error {
@@ -226,7 +219,7 @@ type backupDeleteCmd struct {
 }
 
 func (backupDeleteCmd) examples() []example {
-	return []example{{"Delete a backup:", "pmsapp backup delete vm1 before-upgrade"}}
+	return []example{{line: "pmsapp backup delete vm1 before-upgrade"}}
 }
 
 func (cmd backupDeleteCmd) Run(e *env) error {
@@ -261,18 +254,15 @@ type backupVerifyCmd struct {
 }
 
 func (backupVerifyCmd) examples() []example {
-	return []example{{"Check a repository now:", "pmsapp backup verify --all-data"}}
+	return []example{{line: "pmsapp backup verify --all-data"}}
 }
 
 // Help implements kong.HelpProvider.
 func (backupVerifyCmd) Help() string {
-	return "If a volume's newest backup fails a check, it is made again. That also repairs the older backups " +
-		"that share its chunks. If a backup has failed a check, its schedule's retention keeps another backup in " +
-		"its place. pmsapp backup browse and kopia do not know which backups have failed a check, and a new " +
-		"cluster knows it only after this command. If the repository's index is corrupt, add a new repository. " +
-		"You can still restore the old backups by their names.\n\n" +
-		"After an interruption, --all-data resumes at the unfinished slice of about 64 GiB, or at the first " +
-		"slice in which it found damage."
+	return "If a volume's newest backup fails a check, it is made again. That also repairs the older backups that " +
+		"share its chunks. pmsapp backup browse and kopia do not know which backups have failed a check, and a new " +
+		"cluster knows it only after this command. If the repository's index is corrupt, add a new repository. You " +
+		"can still restore the old backups by their names."
 }
 
 func (cmd backupVerifyCmd) Run(e *env) error {
@@ -303,7 +293,7 @@ type backupCancelCmd struct {
 }
 
 func (backupCancelCmd) examples() []example {
-	return []example{{"Cancel a backup or a restore:", "pmsapp backup cancel vm1"}}
+	return []example{{line: "pmsapp backup cancel vm1"}}
 }
 
 // Help implements kong.HelpProvider.

@@ -26,9 +26,7 @@ type backupBrowseCmd struct {
 }
 
 func (backupBrowseCmd) examples() []example {
-	return []example{
-		{"See all backups as files, without a cluster:", "pmsapp backup browse s3://s3.example.com/bucket/office"},
-	}
+	return []example{{line: "pmsapp backup browse s3://s3.example.com/bucket/office"}}
 }
 
 // browseResult is what the command prints with --json.

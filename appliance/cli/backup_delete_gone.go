@@ -21,7 +21,7 @@ type backupDeleteGoneCmd struct {
 }
 
 func (backupDeleteGoneCmd) examples() []example {
-	return []example{{"Delete the backups of deleted volumes:", "pmsapp backup delete-gone --all --older-than 90d"}}
+	return []example{{line: "pmsapp backup delete-gone --all --older-than 90d"}}
 }
 
 func (cmd backupDeleteGoneCmd) Run(e *env) error {

@@ -19,13 +19,7 @@ type catalogBackupCmd struct {
 }
 
 func (catalogBackupCmd) examples() []example {
-	return []example{{"Make a backup of the catalog:", "pmsapp catalog backup FILE"}}
-}
-
-// Help implements kong.HelpProvider.
-func (catalogBackupCmd) Help() string {
-	return "If you restore the catalog from a backup, a share's snapshots that are newer than that backup appear " +
-		"empty in the folder .snapshots."
+	return []example{{line: "pmsapp catalog backup FILE"}}
 }
 
 func (cmd catalogBackupCmd) Run(e *env) error {

@@ -10,7 +10,7 @@ type catalogConfirmCmd struct {
 }
 
 func (catalogConfirmCmd) examples() []example {
-	return []example{{"Type the key back from the printed sheet:", "pmsapp catalog confirm"}}
+	return []example{{line: "pmsapp catalog confirm"}}
 }
 
 func (cmd catalogConfirmCmd) Run(e *env) error {

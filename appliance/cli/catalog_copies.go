@@ -20,7 +20,7 @@ type catalogCopiesCmds struct {
 type catalogCopiesShowCmd struct{}
 
 func (catalogCopiesShowCmd) examples() []example {
-	return []example{{"See where the backups of the catalog go:", "pmsapp catalog copies show"}}
+	return []example{{line: "pmsapp catalog copies show"}}
 }
 
 func (catalogCopiesShowCmd) Run(e *env) error {
@@ -104,7 +104,7 @@ func (cmd catalogCopiesSetCmd) secrets(e *env) (address, password string, err er
 type catalogCopiesDisableCmd struct{}
 
 func (catalogCopiesDisableCmd) examples() []example {
-	return []example{{"Keep them only on the nodes:", "pmsapp catalog copies disable"}}
+	return []example{{line: "pmsapp catalog copies disable"}}
 }
 
 func (catalogCopiesDisableCmd) Run(e *env, c *api.Client) error {
@@ -114,7 +114,7 @@ func (catalogCopiesDisableCmd) Run(e *env, c *api.Client) error {
 type catalogCopiesResetCmd struct{}
 
 func (catalogCopiesResetCmd) examples() []example {
-	return []example{{"Follow [backup] in pmsapp.toml again:", "pmsapp catalog copies reset"}}
+	return []example{{line: "pmsapp catalog copies reset"}}
 }
 
 func (catalogCopiesResetCmd) Run(e *env, c *api.Client) error {

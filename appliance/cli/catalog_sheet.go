@@ -7,7 +7,7 @@ type catalogSheetCmd struct {
 }
 
 func (catalogSheetCmd) examples() []example {
-	return []example{{"Print the recovery sheet for the catalog:", "pmsapp catalog sheet"}}
+	return []example{{line: "pmsapp catalog sheet"}}
 }
 
 func (cmd catalogSheetCmd) Run(e *env, c *api.Client) error {

@@ -20,7 +20,7 @@ type webCertificateCmds struct {
 type webCertificateShowCmd struct{}
 
 func (webCertificateShowCmd) examples() []example {
-	return []example{{"See when the uploaded certificate expires:", "pmsapp certificate show"}}
+	return []example{{line: "pmsapp certificate show"}}
 }
 
 func (webCertificateShowCmd) Run(e *env, c *api.Client) error {
@@ -52,20 +52,15 @@ type webCertificateUploadCmd struct {
 }
 
 func (webCertificateUploadCmd) examples() []example {
-	return []example{
-		{"Let browsers get a certificate that they trust:",
-			"pmsapp certificate upload fullchain.pem --key privkey.pem"},
-	}
+	return []example{{line: "pmsapp certificate upload fullchain.pem --key privkey.pem"}}
 }
 
 // Help implements kong.HelpProvider.
 func (webCertificateUploadCmd) Help() string {
-	return "The certificate needs an RSA key of at least 2048 bits, or an ECDSA key on P-256 or P-384. The " +
-		"private key must not be encrypted, except in a PFX file, whose password you give with --password-file. " +
-		"To see the uploaded certificate with openssl s_client, give that program the option -alpn http/1.1.\n\n" +
-		"Instead of uploading a PFX file, you can name it as api.certificate in a node's configuration file. " +
-		"Then set api.key to a file that contains the PFX password, or to the PFX file itself if it has no " +
-		"password."
+	return "The certificate needs an RSA key of at least 2048 bits, or an ECDSA key on P-256 or P-384. The private " +
+		"key must not be encrypted, except in a PFX file, whose password you give with --password-file.\n\n" +
+		"Instead of uploading a PFX file, you can name it as api.certificate in a node's configuration file. Then " +
+		"set api.key to a file that contains the PFX password, or to the PFX file itself if it has no password."
 }
 
 func (cmd webCertificateUploadCmd) Run(e *env) (err error) {
@@ -97,7 +92,7 @@ func (cmd webCertificateUploadCmd) Run(e *env) (err error) {
 type webCertificateRemoveCmd struct{}
 
 func (webCertificateRemoveCmd) examples() []example {
-	return []example{{"Go back to the cluster's own certificate:", "pmsapp certificate remove"}}
+	return []example{{line: "pmsapp certificate remove"}}
 }
 
 func (webCertificateRemoveCmd) Run(e *env, c *api.Client) error {

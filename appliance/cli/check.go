@@ -16,21 +16,18 @@ type checkCmd struct {
 }
 
 func (checkCmd) examples() []example {
-	return []example{{"Find mistakes in the configuration and on this machine:", "pmsapp check"}}
+	return []example{{line: "pmsapp check"}}
 }
 
 // Help implements kong.HelpProvider.
 func (checkCmd) Help() string {
-	return "The command changes nothing. It fails if it finds an error, but not if it finds only warnings. If " +
-		"the user pmsapp is not in the group disk, the node cannot see LVM's settings, so run this command as " +
-		"root to check them.\n\n" +
-		"The command checks that the next boot will activate each pool. A zpool is checked only if the machine " +
-		"uses a zpool.cache that is not empty. It is never checked on TrueNAS, and on Proxmox only if root runs " +
-		"the check. The appliance activates only logical volumes with the tag pmsapp, and the arrays in " +
-		"mdadm.conf. For new pools, it sets that tag or adds that line itself. If your own service activates a " +
-		"pool at boot, put its unit file into /etc/systemd/system, where the check looks for it.\n\n" +
-		"The command warns of a pool whose flushes take 10 ms or more, which is too slow for system disks and " +
-		"databases. Before a node's first start, it measures only pools in directories."
+	return "The command changes nothing. It fails if it finds an error, but not if it finds only warnings. If the " +
+		"user pmsapp is not in the group disk, the node cannot see LVM's settings, so run this command as root to " +
+		"check them.\n\n" +
+		"The command checks that the next boot will activate each pool. A zpool is checked only if the machine uses " +
+		"a zpool.cache that is not empty. It is never checked on TrueNAS, and on Proxmox only if root runs the " +
+		"check. If your own service activates a pool at boot, put its unit file into /etc/systemd/system, where the " +
+		"check looks for it."
 }
 
 // Run returns an error if the check has found something that stops the node or loses data.

@@ -30,7 +30,7 @@ type globals struct {
 	TokenFile string         `help:"The admin token; by default that of the node of --config." env:"PMSAPP_TOKEN_FILE" type:"path" placeholder:"FILE"`
 	JSON      bool           `help:"Print JSON."`
 	Yes       bool           `help:"Do not ask, and accept all harms that the cluster names, such as cutting off a host."`
-	Accept    []api.HarmKind `help:"Accept only these harms: cuts-host, widens-access, reduces-protection, unsafe-place, empty-volume." env:"PMSAPP_ACCEPT" placeholder:"HARM,..."`
+	Accept    []api.HarmKind `help:"Accept only these harms: cuts-host, widens-access, reduces-protection, unsafe-place, empty-volume." env:"PMSAPP_ACCEPT" placeholder:"HARM"`
 
 	Version versionFlag `help:"Print the release, its commit and date."`
 	HelpAll helpAllFlag `help:"List all commands." hidden:""`

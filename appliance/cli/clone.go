@@ -69,7 +69,6 @@ func (cloneCreateCmd) examples() []example {
 	return []example{
 		{"Make a new volume from a snapshot, for the hosts of the old one:",
 			"pmsapp clone create vm1 gold web1 --export"},
-		{"Make a new volume from a snapshot, for one host:", "pmsapp clone create vm1 gold web1 --host pve1 --lun 3"},
 		{"Renew a throw-away copy:", "pmsapp clone create vm1 latest test1 --replace --host pve1"},
 	}
 }
@@ -77,14 +76,10 @@ func (cloneCreateCmd) examples() []example {
 // Help implements kong.HelpProvider.
 func (cloneCreateCmd) Help() string {
 	return "A clone begins on the nodes that have its snapshot. If these are too few, it gets its other replicas " +
-		"afterwards. When a chain of clones of clones reaches a length of five, the newest clone's source is " +
-		"flattened in the background. A ninth clone in the chain waits until that is done.\n\n" +
-		"A rebuilt replica of a clone becomes a full copy if its snapshot has not arrived on that node within " +
-		"the time replace_after. Rebuilding a replica of the clones' source needs space for both the old and the " +
-		"new replica.\n\n" +
+		"afterwards. Rebuilding a replica of the clones' source needs space for both the old and the new replica.\n\n" +
 		"Twenty clones that have each changed 1 % of a template need 1.2 times its space if the changes are " +
-		"contiguous, and 4 times if they are scattered. Data that clones share becomes free only when the last " +
-		"of them is flattened or purged. Until then, pmsapp status reports that data as snapshot space."
+		"contiguous, and 4 times if they are scattered. Data that clones share becomes free only when the last of " +
+		"them is flattened or purged."
 }
 
 func (cmd cloneCreateCmd) Run(e *env) error {
@@ -135,7 +130,7 @@ func printClone(w io.Writer, v api.Volume, n api.NewClone) {
 type cloneListCmd struct{}
 
 func (cloneListCmd) examples() []example {
-	return []example{{"List all clones, and the snapshots that they share:", "pmsapp clone list"}}
+	return []example{{line: "pmsapp clone list"}}
 }
 
 func (cloneListCmd) Run(e *env, c *api.Client) error {
@@ -201,9 +196,7 @@ type cloneFlattenCmd struct {
 }
 
 func (cloneFlattenCmd) examples() []example {
-	return []example{
-		{"Give a clone data of its own, so that it needs the snapshot no more:", "pmsapp clone flatten web1"},
-	}
+	return []example{{line: "pmsapp clone flatten web1"}}
 }
 
 // Help implements kong.HelpProvider.

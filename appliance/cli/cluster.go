@@ -29,19 +29,14 @@ type clusterCmds struct {
 type shutdownCmd struct{}
 
 func (shutdownCmd) examples() []example {
-	return []example{{"Stop the whole cluster:", "pmsapp cluster shutdown"}}
+	return []example{{line: "pmsapp cluster shutdown"}}
 }
 
 // Help implements kong.HelpProvider.
 func (shutdownCmd) Help() string {
-	return "Volumes get at most 5 s to finish their I/O. After this command the nodes stay down, unless their " +
-		"UPS was on battery in the last 45 s. Nodes that have stopped because of their UPS start again under " +
-		"systemd when mains power returns. They also start after 5 minutes if NUT fails to switch the UPS off, " +
-		"and after 30 minutes if NUT does not answer.\n\n" +
-		"If you stop the nodes one by one instead, a volume that is used or changed after the first node has " +
-		"stopped is unavailable until the last node is back. A share also counts as changed when pmsApp takes a " +
-		"snapshot of it, or frees the space of deleted files. A volume with the durability memory also waits for " +
-		"the last node if it was written just before the first node lost power."
+	return "Volumes get at most 5 s to finish their I/O. After this command the nodes stay down, unless their UPS " +
+		"was on battery in the last 45 s. Nodes that have stopped because of their UPS start again under systemd " +
+		"when mains power returns."
 }
 
 func (cmd shutdownCmd) Run(e *env) error {

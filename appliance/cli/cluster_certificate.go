@@ -10,7 +10,7 @@ import (
 type certificateCmd struct{}
 
 func (certificateCmd) examples() []example {
-	return []example{{"Check the certificate that your browser shows:", "pmsapp cluster certificate"}}
+	return []example{{line: "pmsapp cluster certificate"}}
 }
 
 // Help implements kong.HelpProvider.

@@ -25,14 +25,10 @@ func (goAloneCmd) examples() []example {
 func (goAloneCmd) Help() string {
 	return "With --yes you state that the missing nodes are switched off, and that nobody has run this command " +
 		"there.\n\n" +
-		"Two nodes without a witness stop when either dies. Run this on the survivor's own machine. It is " +
-		"refused if the other node answers, or may have acknowledged writes that this one lacks. When the other " +
-		"node is started again, it gets what it has missed, and votes again. With --new-cluster, one survivor of " +
-		"three or more nodes goes on. pmsapp status names the one with the newest catalog. Stop pmsApp on the " +
-		"other survivors first. All other nodes are then superseded, and come back by pmsapp node rejoin.\n\n" +
-		"With --new-cluster, the surviving storage nodes can lack writes that a majority made without them, " +
-		"unless they have at least half of the votes. To lower the risk of missed writes, replace or remove any " +
-		"node that stays offline.\n\n" +
+		"Run this on the survivor's own machine. With two nodes, it is refused if the other node answers, or may " +
+		"have acknowledged writes that this one lacks. For --new-cluster, pmsapp status names the survivor with the " +
+		"newest catalog. Stop pmsApp on the other survivors first. All other nodes are then superseded, and come " +
+		"back by pmsapp node rejoin.\n\n" +
 		"The new cluster keeps the settings for copying catalog backups, and the expiry dates of snapshots. A " +
 		"two-factor recovery code that was used while the survivor was cut off works once more."
 }

@@ -14,7 +14,7 @@ type clusterNameCmd struct {
 }
 
 func (clusterNameCmd) examples() []example {
-	return []example{{"Tell this cluster from others in the browser and in emails:", "pmsapp cluster name Hamburg"}}
+	return []example{{line: "pmsapp cluster name Hamburg"}}
 }
 
 // Help implements kong.HelpProvider.

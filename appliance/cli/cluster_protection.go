@@ -16,9 +16,7 @@ type protectionCmd struct {
 }
 
 func (protectionCmd) examples() []example {
-	return []example{
-		{"Dismiss an item, because another program makes the backups:", "pmsapp cluster protection --dismiss backups"},
-	}
+	return []example{{line: "pmsapp cluster protection --dismiss backups"}}
 }
 
 // Help implements kong.HelpProvider.

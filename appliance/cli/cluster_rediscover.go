@@ -12,7 +12,7 @@ type clusterMeetCmd struct {
 }
 
 func (clusterMeetCmd) examples() []example {
-	return []example{{"Help nodes that have new addresses find each other:", "pmsapp cluster rediscover 192.168.1.12"}}
+	return []example{{line: "pmsapp cluster rediscover 192.168.1.12"}}
 }
 
 // Help implements kong.HelpProvider.

@@ -15,15 +15,14 @@ type clusterSpaceCmd struct {
 }
 
 func (clusterSpaceCmd) examples() []example {
-	return []example{{"Purge deleted volumes before a pool is full:", "pmsapp cluster space --trash gives-way"}}
+	return []example{{line: "pmsapp cluster space --trash gives-way"}}
 }
 
 // Help implements kong.HelpProvider.
 func (clusterSpaceCmd) Help() string {
-	return "For over-subscription, a volume in the trash counts only with its used space.\n\n" +
-		"With --trash gives-way, a pool with less than 5 % free purges the oldest deleted volumes before it " +
-		"deletes any snapshot. Volumes that locked snapshots or clones need are kept. The risk of this setting " +
-		"is that anybody who can delete a volume and fill the pool can destroy that volume."
+	return "With --trash gives-way, a pool with less than 5 % free purges the oldest deleted volumes before it " +
+		"deletes any snapshot. Volumes that locked snapshots or clones need are kept. The risk of this setting is " +
+		"that anybody who can delete a volume and fill the pool can destroy that volume."
 }
 
 func (cmd clusterSpaceCmd) Run(e *env) error {

@@ -18,7 +18,7 @@ import (
 type upgradeFinishCmd struct{}
 
 func (upgradeFinishCmd) examples() []example {
-	return []example{{"End an upgrade:", "pmsapp cluster upgrade finish"}}
+	return []example{{line: "pmsapp cluster upgrade finish"}}
 }
 
 func (cmd upgradeFinishCmd) Run(e *env) error {
@@ -50,7 +50,7 @@ type upgradeCheckCmd struct {
 }
 
 func (upgradeCheckCmd) examples() []example {
-	return []example{{"Know which node may be upgraded next:", "pmsapp cluster upgrade check"}}
+	return []example{{line: "pmsapp cluster upgrade check"}}
 }
 
 // nextUpgrade is the result of `cluster upgrade check`. Program is the release of this binary, and Next is the node

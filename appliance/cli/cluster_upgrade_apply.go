@@ -17,22 +17,14 @@ type upgradeApplyCmd struct {
 }
 
 func (upgradeApplyCmd) examples() []example {
-	return []example{{"Update all appliances while guests run:", "pmsapp cluster upgrade apply"}}
+	return []example{{line: "pmsapp cluster upgrade apply"}}
 }
 
 // Help implements kong.HelpProvider.
 func (upgradeApplyCmd) Help() string {
-	return "Packages come only from each machine's own apt sources, and all of these must be signed. While a " +
-		"source other than Debian's cannot be read, only Debian is updated. A node whose encrypted disks would " +
-		"stay locked after a reboot is not updated. The update stops when no step has ended for an hour. An " +
-		"installation that hangs is ended after 90 minutes.\n\n" +
-		"Without this command, appliances still install Debian's security updates automatically. Those automatic " +
-		"updates keep the configuration files that you have edited, and never change the boot loader. They " +
-		"remove old kernels, except the two newest, the one that runs, and those that you hold with apt-mark " +
-		"hold. No automatic update is installed that would leave less than 512 MiB free on the system disk.\n\n" +
-		"Only one appliance installs automatic updates on any day, so each of three appliances updates every " +
-		"third day. An appliance skips its day unless all nodes run, all replicas are in sync, and no " +
-		"installation has failed on another node."
+	return "Packages come only from each machine's own apt sources, and all of these must be signed. While a source " +
+		"other than Debian's cannot be read, only Debian is updated. A node whose encrypted disks would stay locked " +
+		"after a reboot is not updated."
 }
 
 func (cmd upgradeApplyCmd) Run(e *env) error {

@@ -17,7 +17,7 @@ type clusterWaitCmd struct {
 }
 
 func (clusterWaitCmd) examples() []example {
-	return []example{{"Know when you may restart the next node:", "pmsapp cluster wait"}}
+	return []example{{line: "pmsapp cluster wait"}}
 }
 
 func (cmd clusterWaitCmd) Run(e *env) error {

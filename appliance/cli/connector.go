@@ -19,14 +19,12 @@ type connectorCmds struct {
 type connectorListCmd struct{}
 
 func (connectorListCmd) examples() []example {
-	return []example{{"See whether the guests on vSphere would start after a power cut:", "pmsapp connector list"}}
+	return []example{{line: "pmsapp connector list"}}
 }
 
 // Help implements kong.HelpProvider.
 func (connectorListCmd) Help() string {
-	return "A connector starts no machines of an unresponsive host, because they might still be running. Even " +
-		"with vSphere HA or several connectors, no guest starts twice, because a host must lock a guest's files " +
-		"to start it."
+	return "A connector starts no machines of an unresponsive host, because they might still be running."
 }
 
 func (connectorListCmd) Run(e *env, c *api.Client) error {
@@ -62,7 +60,7 @@ type connectorRemoveCmd struct {
 }
 
 func (connectorRemoveCmd) examples() []example {
-	return []example{{"Retire a connector whose machine is gone:", "pmsapp connector remove witness"}}
+	return []example{{line: "pmsapp connector remove witness"}}
 }
 
 func (cmd connectorRemoveCmd) Run(e *env, c *api.Client) error {

@@ -41,12 +41,6 @@ func (*csiControllerCmd) examples() []example {
 	}
 }
 
-// Help implements kong.HelpProvider.
-func (*csiControllerCmd) Help() string {
-	return "If you restore a claim from its own snapshot again and again, every fourth restore copies the data, " +
-		"which needs space."
-}
-
 func (c *csiControllerCmd) Run(e *env) error {
 	if len(e.API) == 0 || e.TokenFile == "" {
 		return errors.New("the driver needs --api with the cluster's virtual address, and --token-file with a token " +

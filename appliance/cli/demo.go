@@ -9,7 +9,7 @@ type demoCmd struct {
 }
 
 func (demoCmd) examples() []example {
-	return []example{{"See a cluster of three nodes on this machine alone:", "pmsapp demo"}}
+	return []example{{line: "pmsapp demo"}}
 }
 
 // Help implements kong.HelpProvider.

@@ -27,17 +27,15 @@ type diskCmds struct {
 type diskListCmd struct{}
 
 func (diskListCmd) examples() []example {
-	return []example{{"See the disks of all nodes, used or free, and their health:", "pmsapp disk list"}}
+	return []example{{line: "pmsapp disk list"}}
 }
 
 // Help implements kong.HelpProvider.
 func (diskListCmd) Help() string {
-	return "A disk counts as failing if its SMART status, an attribute or a self-test says so. It also does " +
-		"after an unreadable sector, 100 reallocated sectors, or 10 uncorrected errors. A failed self-test " +
-		"counts until the disk passes a long one (smartctl --test=long DISK). pmsApp finds the disks behind " +
-		"partitions, LVM, RAID, encryption and ZFS. With or without SMART, a disk is also failing if its pool " +
-		"needed repairs on three occasions, or in 32 separate ranges, within 180 days. All repairs of one scrub " +
-		"count as one occasion."
+	return "A disk counts as failing if its SMART status, an attribute or a self-test says so. It also does after an " +
+		"unreadable sector, 100 reallocated sectors, or 10 uncorrected errors. A failed self-test counts until the " +
+		"disk passes a long one (smartctl --test=long DISK). With or without SMART, a disk is also failing if its " +
+		"pool needed repairs on three occasions, or in 32 separate ranges, within 180 days."
 }
 
 func (diskListCmd) Run(e *env, c *api.Client) error {
@@ -97,7 +95,7 @@ func diskUse(d api.NodeDisk) string {
 type diskExamineCmd struct{}
 
 func (diskExamineCmd) examples() []example {
-	return []example{{"Read the SMART data of this machine's disks now, as root:", "pmsapp disk examine"}}
+	return []example{{line: "pmsapp disk examine"}}
 }
 
 // examineLimit is how long a disk may take to answer smartctl.

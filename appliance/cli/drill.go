@@ -20,8 +20,7 @@ type drillCmd struct {
 
 func (drillCmd) examples() []example {
 	return []example{
-		{"Try a failover and measure it:", "pmsapp drill"},
-		{"See whether a drill may begin now:", "pmsapp drill --dry-run"},
+		{line: "pmsapp drill"},
 		{"Measure a failover while you pull the leader's network cable:", "pmsapp drill --manual --kind link"},
 	}
 }

@@ -25,7 +25,7 @@ type encryptionStatusCmd struct {
 }
 
 func (encryptionStatusCmd) examples() []example {
-	return []example{{"See what is encrypted, and who unlocks whom:", "pmsapp encryption status"}}
+	return []example{{line: "pmsapp encryption status"}}
 }
 
 // Help implements kong.HelpProvider.
@@ -33,10 +33,9 @@ func (encryptionStatusCmd) Help() string {
 	return "A replica in an encrypted pool never moves back to an unencrypted pool. A new replica goes to an " +
 		"unencrypted pool only if you name that pool or its class, if it belongs to a clone of a volume in that " +
 		"pool, or if no encrypted pool has space.\n\n" +
-		"A node restores an erased LUKS header from a copy on its system disk. A pool is lost if the header and " +
-		"that copy are both destroyed. It is also lost if more than its first 5 MiB are overwritten, for example " +
-		"by Proxmox' \"Wipe Disk\". Nodes test their headers and key servers every hour, and before a " +
-		"maintenance."
+		"A node restores an erased LUKS header from a copy on its system disk. A pool is lost if the header and that " +
+		"copy are both destroyed. It is also lost if more than its first 5 MiB are overwritten, for example by " +
+		"Proxmox' \"Wipe Disk\"."
 }
 
 func (cmd encryptionStatusCmd) Run(e *env, c *api.Client) error {
@@ -57,10 +56,7 @@ type encryptionTrafficCmd struct {
 }
 
 func (encryptionTrafficCmd) examples() []example {
-	return []example{
-		{"Save processor time on a cable that only the nodes use:", "pmsapp encryption traffic off"},
-		{"Encrypt the traffic between replicas again:", "pmsapp encryption traffic on"},
-	}
+	return []example{{line: "pmsapp encryption traffic off"}}
 }
 
 func (cmd encryptionTrafficCmd) Run(e *env) error {
@@ -72,15 +68,13 @@ type guestCompressionCmd struct {
 }
 
 func (guestCompressionCmd) examples() []example {
-	return []example{{"Write files faster across 1 Gbit/s:", "pmsapp encryption guest-compression on"}}
+	return []example{{line: "pmsapp encryption guest-compression on"}}
 }
 
 // Help implements kong.HelpProvider.
 func (guestCompressionCmd) Help() string {
-	return "Nodes compress data only while their link is the limit. They need no setting for resyncs, rebuilds and " +
-		"transfers of snapshots, nor for traffic that is not encrypted.\n\n" +
-		"Lengths are not encrypted. So with this setting, whoever can watch the link, and make a guest write chosen " +
-		"text beside a secret again and again, may guess that secret."
+	return "Lengths are not encrypted. So with this setting, whoever can watch the link, and make a guest write " +
+		"chosen text beside a secret again and again, may guess that secret."
 }
 
 func (cmd guestCompressionCmd) Run(e *env) error {

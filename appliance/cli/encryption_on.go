@@ -25,7 +25,7 @@ type encryptionOnCmd struct {
 
 func (encryptionOnCmd) examples() []example {
 	return []example{
-		{"Encrypt the disks of all nodes:", "pmsapp encryption on"},
+		{line: "pmsapp encryption on"},
 		{"Encrypt them, and move the pool of each node to a blank disk:",
 			"pmsapp encryption on --replace node1:/dev/sdb=/dev/sdc --replace node2:/dev/sdb=/dev/sdc"},
 	}

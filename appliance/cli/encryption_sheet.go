@@ -18,7 +18,7 @@ type encryptionSheetCmd struct {
 
 func (encryptionSheetCmd) examples() []example {
 	return []example{
-		{"Print the recovery sheet for the disks again:", "pmsapp encryption sheet"},
+		{line: "pmsapp encryption sheet"},
 		{"Change the key, because a stranger may have seen the sheet:", "pmsapp encryption sheet --new"},
 	}
 }

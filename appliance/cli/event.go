@@ -23,7 +23,7 @@ type eventListCmd struct {
 }
 
 func (eventListCmd) examples() []example {
-	return []example{{"See what happened:", "pmsapp event list"}}
+	return []example{{line: "pmsapp event list"}}
 }
 
 func (cmd eventListCmd) Run(e *env, c *api.Client) error {

@@ -81,10 +81,7 @@ type filesGetCmd struct {
 }
 
 func (filesGetCmd) examples() []example {
-	return []example{
-		{"Copy a file out of that image:",
-			"pmsapp files get --disk /root/backups/vm1/latest/vm1.img /home/anna/plan.odt --to /root"},
-	}
+	return []example{{line: "pmsapp files get --disk /root/backups/vm1/latest/vm1.img /home/anna/plan.odt --to /root"}}
 }
 
 // fetchedPath is what `files get` prints for each path with --json.
@@ -96,15 +93,14 @@ type fetchedPath struct {
 
 // Help implements kong.HelpProvider.
 func (filesGetCmd) Help() string {
-	return "The copies keep their times, belong to root, and lack set-user-ID bits, ACLs and extended " +
-		"attributes. Copied symbolic links can point to this machine's own files. The journal of NTFS is not " +
-		"replayed, so its last changes might be missing. Copying stops when the target has only 1 GiB or 5 % " +
-		"left. If it is interrupted, repeat it into another directory.\n\n" +
-		"Paths are those of the guest. For Windows, / is C:, and upper and lower case must match. pmsapp files " +
-		"list without a path shows the file systems, which you can name in paths such as sdb1:/data. To an " +
-		"iscsi:// disk, the command logs in as iqn.2008-11.org.linux-kvm, without CHAP.\n\n" +
-		"The command needs guestfish. If you install that package without --no-install-recommends, apt might " +
-		"also install Debian's kernel."
+	return "The copies keep their times, belong to root, and lack set-user-ID bits, ACLs and extended attributes. " +
+		"Copied symbolic links can point to this machine's own files. The journal of NTFS is not replayed, so its " +
+		"last changes might be missing. Copying stops when the target has only 1 GiB or 5 % left. If it is " +
+		"interrupted, repeat it into another directory.\n\n" +
+		"For Windows, / is C:, and upper and lower case must match. To an iscsi:// disk, the command logs in as " +
+		"iqn.2008-11.org.linux-kvm, without CHAP.\n\n" +
+		"The command needs guestfish. If you install that package without --no-install-recommends, apt might also " +
+		"install Debian's kernel."
 }
 
 func (cmd filesGetCmd) Run(e *env) error {

@@ -18,7 +18,7 @@ type heartbeatCmds struct {
 type heartbeatShowCmd struct{}
 
 func (heartbeatShowCmd) examples() []example {
-	return []example{{"See whether the calls arrive:", "pmsapp heartbeat show"}}
+	return []example{{line: "pmsapp heartbeat show"}}
 }
 
 func (heartbeatShowCmd) Run(e *env, c *api.Client) error {
@@ -61,9 +61,8 @@ func (heartbeatSetCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (heartbeatSetCmd) Help() string {
-	return "Any URL works that answers GET with the status 2xx, but a redirect does not. The URL is a secret, so " +
-		"pmsApp shows only its host. A restored cluster does not get the URL back. Otherwise the calls of a " +
-		"cluster that was restored as a test could hide a failure of the real one."
+	return "Any URL works that answers GET with the status 2xx, but a redirect does not. A restored cluster does not " +
+		"get the URL back."
 }
 
 func (cmd heartbeatSetCmd) Run(e *env) (err error) {
@@ -96,7 +95,7 @@ func (cmd heartbeatSetCmd) Run(e *env) (err error) {
 type heartbeatRemoveCmd struct{}
 
 func (heartbeatRemoveCmd) examples() []example {
-	return []example{{"End the calls:", "pmsapp heartbeat remove"}}
+	return []example{{line: "pmsapp heartbeat remove"}}
 }
 
 func (heartbeatRemoveCmd) Run(e *env, c *api.Client) error {

@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
+	"go/doc/comment"
 	"io"
 	"strings"
 
@@ -49,9 +51,9 @@ Run "pmsapp <command> --help" for the flags and examples of a command.
 Run "pmsapp --help-all" for all commands, and the flags that they share.
 `
 
-// example is a command line that the help shows, below a sentence that says what it is for.
+// example is a command line that the help shows.
 type example struct {
-	purpose string
+	purpose string // a sentence above it; empty if the command's summary and flags already say what the line does
 	line    string
 }
 
@@ -70,18 +72,40 @@ func examplesOf(command *kong.Node) []example {
 	return provider.examples()
 }
 
-// addExamples completes the help of each command with its aliases and its examples. If two commands share a type, each
-// shows only the examples that call it.
+// addExamples completes the help of each command with its aliases and its examples.
 func addExamples(app *kong.Application) {
 	addAliases(app.Node)
 
 	for _, command := range app.Leaves(false) {
-		for _, e := range examplesOf(command) {
-			_, called, _ := resolveAliases(app.Node, strings.Fields(e.line)[1:])
-			if called == command {
-				command.Detail += fmt.Sprintf("\n\n%s\n\n\t%s", e.purpose, e.line)
-			}
+		command.Detail += formatExamples(app, command)
+	}
+}
+
+// formatExamples returns the paragraphs with a command's examples, of which those without a purpose come first. If two
+// commands share a type, each shows only the examples that call it.
+func formatExamples(app *kong.Application, command *kong.Node) string {
+	var plain, explained string
+
+	for _, e := range examplesOf(command) {
+		_, called, _ := resolveAliases(app.Node, strings.Fields(e.line)[1:])
+		if called != command {
+			continue
 		}
+
+		if e.purpose == "" {
+			plain += "\n\t" + e.line
+		} else {
+			explained += "\n\n" + e.purpose + "\n\n\t" + e.line
+		}
+	}
+
+	switch strings.Count(plain, "\n") {
+	case 0:
+		return explained
+	case 1:
+		return "\n\nExample:\n" + plain + explained
+	default:
+		return "\n\nExamples:\n" + plain + explained
 	}
 }
 
@@ -89,27 +113,64 @@ func helpLayout() kong.HelpOptions {
 	return kong.HelpOptions{Compact: true, NoExpandSubcommands: true, ValueFormatter: kong.DefaultHelpValueFormatter}
 }
 
-// printHelp is the program's kong.HelpPrinter. It prints the help of the named command, with examples. If no command is
-// named, it prints the short overview everydayHelp.
+// commonFlagsLine ends the help of each command. TestHelpNamesTheCommonFlagsInOneLine keeps it complete.
+const commonFlagsLine = "Common flags (see --help-all): --config --api --token-file --json --yes --accept"
+
+// printHelp is the program's kong.HelpPrinter. It prints the help of the named command, and only names the flags that
+// all commands share. If no command is named, it prints the short overview everydayHelp.
 func printHelp(layout kong.HelpOptions, k *kong.Context) error {
 	if k.Selected() == nil {
 		_, err := io.WriteString(k.Stdout, everydayHelp)
 		return err
 	}
-	addExamples(k.Model)
-	return kong.DefaultHelpPrinter(layout, k)
+
+	for _, flag := range k.Model.Flags {
+		flag.Hidden = true
+	}
+
+	if err := printFlagsThenDetail(layout, k); err != nil {
+		return err
+	}
+
+	_, err := fmt.Fprintf(k.Stdout, "\n%s\n", commonFlagsLine)
+	return err
 }
 
-// helpAllFlag is the flag --help-all. Without a command it lists all commands, whereas --help lists only the common
-// ones. After a command the two flags are equivalent.
+// printFlagsThenDetail prints kong's help, but with a command's longer text and its examples below the flags.
+func printFlagsThenDetail(layout kong.HelpOptions, k *kong.Context) error {
+	addExamples(k.Model)
+
+	command := cmp.Or(k.Selected(), k.Model.Node)
+	detail := command.Detail
+	command.Detail = ""
+
+	err := kong.DefaultHelpPrinter(layout, k)
+	if err != nil || detail == "" {
+		return err
+	}
+
+	paragraphs := new(comment.Parser).Parse(detail)
+	printer := comment.Printer{TextCodePrefix: "    "}
+
+	_, err = fmt.Fprintf(k.Stdout, "\n%s", printer.Text(paragraphs))
+	return err
+}
+
+// helpAllFlag is the flag --help-all. Without a command it lists all commands, whereas --help lists only the everyday
+// ones. With or without a command, it explains the common flags.
 type helpAllFlag bool
 
 // BeforeReset is called by kong before it checks the rest of the command line, so --help-all needs no command.
 func (helpAllFlag) BeforeReset(k *kong.Context) error {
-	addExamples(k.Model)
-	if err := kong.DefaultHelpPrinter(helpLayout(), k); err != nil {
+	common := &kong.Group{Key: "common", Title: "Common flags:"}
+	for _, flag := range k.Model.Flags {
+		flag.Group = common
+	}
+
+	if err := printFlagsThenDetail(helpLayout(), k); err != nil {
 		return err
 	}
+
 	k.Exit(0)
 	return nil
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -91,6 +92,43 @@ func TestEverydayHelp(t *testing.T) {
 	for _, command := range kong.Must(&grammar{}).Model.Children {
 		if !command.Hidden && !strings.Contains(all, "\n  "+command.Name+"  ") {
 			t.Errorf("--help-all lacks %s", command.Name)
+		}
+	}
+}
+
+func TestHelpShowsACommandsOwnFlagsBeforeAllOtherText(t *testing.T) {
+	for flag, parts := range map[string][]string{
+		"--help":     {"Arguments:", "--durability=", "--no-labels", "Windows", "Examples:", commonFlagsLine},
+		"--help-all": {"Arguments:", "--no-labels", "Common flags:", "--token-file=FILE", "Windows", "Examples:"},
+	} {
+		help := helpOf(t, "volume", "set", flag)
+		rest := help
+
+		for _, part := range parts {
+			_, after, isFound := strings.Cut(rest, part)
+			if !isFound {
+				t.Fatalf("expected %s to show %q in this order, got:\n%s", flag, parts, help)
+			}
+
+			rest = after
+		}
+	}
+}
+
+func TestHelpNamesTheCommonFlagsInOneLine(t *testing.T) {
+	for _, flag := range kong.Must(&grammar{}).Model.Flags {
+		isListed := slices.Contains(strings.Fields(commonFlagsLine), "--"+flag.Name)
+		if !isListed && !slices.Contains([]string{"help", "help-all", "version"}, flag.Name) {
+			t.Errorf("expected --%s in the line %q", flag.Name, commonFlagsLine)
+		}
+	}
+
+	for _, command := range []string{"volume", "volume list", "volume replica add", "serve"} {
+		help := helpOf(t, strings.Fields(command+" --help")...)
+
+		above, isLast := strings.CutSuffix(help, "\n\n"+commonFlagsLine+"\n")
+		if !isLast || strings.Contains(above, "--token-file") {
+			t.Errorf("expected the help of %q to have the common flags only in its last line, got:\n%s", command, help)
 		}
 	}
 }

@@ -21,7 +21,7 @@ type homeAddressCmds struct {
 type homeAddressListCmd struct{}
 
 func (homeAddressListCmd) examples() []example {
-	return []example{{"See which node has each home address now:", "pmsapp home-address list"}}
+	return []example{{line: "pmsapp home-address list"}}
 }
 
 func (homeAddressListCmd) Run(e *env) error {
@@ -36,16 +36,9 @@ type homeAddressAddCmd struct {
 
 func (homeAddressAddCmd) examples() []example {
 	return []example{
-		{"Give each storage node a home address:", "pmsapp home-address add --proposed"},
-		{"Give a node a home address of your choice:", "pmsapp home-address add node2 192.168.1.22"},
+		{line: "pmsapp home-address add --proposed"},
+		{line: "pmsapp home-address add node2 192.168.1.22"},
 	}
-}
-
-// Help implements kong.HelpProvider.
-func (homeAddressAddCmd) Help() string {
-	return "A node that is cut off from the hosts' network keeps its home address if the last login at that " +
-		"address came from its own machine. The guests on that machine then keep running, but other hosts that " +
-		"use this address wait."
 }
 
 func (cmd homeAddressAddCmd) Run(e *env) error {
@@ -86,7 +79,7 @@ type homeAddressRemoveCmd struct {
 }
 
 func (homeAddressRemoveCmd) examples() []example {
-	return []example{{"Remove a home address that no host uses:", "pmsapp home-address remove 192.168.1.22"}}
+	return []example{{line: "pmsapp home-address remove 192.168.1.22"}}
 }
 
 func (cmd homeAddressRemoveCmd) Run(e *env, c *api.Client) error {

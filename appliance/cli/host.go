@@ -24,7 +24,7 @@ type hostCmds struct {
 type hostListCmd struct{}
 
 func (hostListCmd) examples() []example {
-	return []example{{"List hosts and their sessions:", "pmsapp host list"}}
+	return []example{{line: "pmsapp host list"}}
 }
 
 // Help implements kong.HelpProvider.
@@ -207,7 +207,7 @@ type hostAddCmd struct {
 }
 
 func (hostAddCmd) examples() []example {
-	return []example{{"Add a host:", "pmsapp host add pve1 --iqn iqn.1993-08.org.debian:01:abc --address 192.168.1.21"}}
+	return []example{{line: "pmsapp host add pve1 --iqn iqn.1993-08.org.debian:01:abc --address 192.168.1.21"}}
 }
 
 func (cmd hostAddCmd) Run(e *env) error {
@@ -236,7 +236,7 @@ type hostRemoveCmd struct {
 }
 
 func (hostRemoveCmd) examples() []example {
-	return []example{{"Remove a host that has no LUN:", "pmsapp host remove pve1"}}
+	return []example{{line: "pmsapp host remove pve1"}}
 }
 
 func (cmd hostRemoveCmd) Run(e *env, c *api.Client) error {

@@ -18,28 +18,17 @@ type hostScriptCmd struct {
 
 func (hostScriptCmd) examples() []example {
 	return []example{
-		{"Print the script that sets an ESXi host up for a LUN or a share:", "pmsapp host script vm1 --for esxi"},
-		{"Print the script for one of the hosts that a volume is mapped to:",
-			"pmsapp host script vm1 --for hyper-v --host hv1"},
+		{line: "pmsapp host script vm1 --for esxi"},
+		{line: "pmsapp host script vm1 --for hyper-v --host hv1"},
 	}
 }
 
 // Help implements kong.HelpProvider.
 func (hostScriptCmd) Help() string {
-	return "Users of any role can print the script. For Incus and VirtualBox, use --for linux. The script reads " +
-		"CHAP secrets from the environment variables PMSAPP_CHAP_SECRET and PMSAPP_MUTUAL_SECRET, if these are " +
-		"set.\n\n" +
-		"With multipath on Linux, the script sets replacement_timeout and both noop_out settings to 2 seconds " +
-		"unless they are tuned, so that dead paths are detected quickly. Its setting fast_io_fail_tmo is how long " +
-		"multipath waits for a dead path. Its setting no_path_retry queue keeps file systems from becoming " +
-		"read-only while the cluster is down.\n\n" +
-		"On ESXi and Hyper-V, a guest that you have marked with a start number waits up to five minutes at boot " +
-		"for its host's guests with lower numbers, and on ESXi also for inaccessible guests. A Hyper-V cluster " +
-		"role waits likewise for roles with a higher priority.\n\n" +
-		"On XCP-ng, the multipath settings go into /etc/multipath/conf.d/pmsapp.conf, because updates overwrite " +
-		"multipath.conf. HA keeps a host disabled while an SR is missing, so a booting host sets the XCP-ng " +
-		"pool's ha-allow-overcommit until the SRs are attached. If that host never boots again, reset the option " +
-		"yourself."
+	return "For Incus and VirtualBox, use --for linux. The script reads CHAP secrets from the environment variables " +
+		"PMSAPP_CHAP_SECRET and PMSAPP_MUTUAL_SECRET, if these are set.\n\n" +
+		"On XCP-ng, HA keeps a host disabled while an SR is missing, so a booting host sets the XCP-ng pool's " +
+		"ha-allow-overcommit until the SRs are attached. If that host never boots again, reset the option yourself."
 }
 
 // Run prints only the script to standard output, so that it can be redirected to a file.

@@ -21,9 +21,9 @@ type hostSetCmd struct {
 
 func (hostSetCmd) examples() []example {
 	return []example{
-		{"Set which node runs on a host's machine:", "pmsapp host set pve1 --local-node node1"},
-		{"Let a host with multipath use the portals of all nodes:", "pmsapp host set pve1 --paths nodes"},
-		{"Set from where a host may log in:", "pmsapp host set pve1 --address 192.168.1.21"},
+		{line: "pmsapp host set pve1 --local-node node1"},
+		{line: "pmsapp host set pve1 --paths nodes"},
+		{line: "pmsapp host set pve1 --address 192.168.1.21"},
 		{"Give a host a new CHAP secret:", "pmsapp host set pve1 --chap-user pve1"},
 		{"Give a reinstalled host its LUNs back:", "pmsapp host set pve1 --iqn iqn.1993-08.org.debian:01:def"},
 	}
@@ -31,9 +31,7 @@ func (hostSetCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (hostSetCmd) Help() string {
-	return "With --paths nodes, a node that has been cut off from all others for 5 s reports its port as " +
-		"standby, so that multipath stops using it. It does not do so if it has a volume's only in-sync replica.\n\n" +
-		"A new CHAP secret ends no session, but the host needs it at its next login, also after a failover. A new " +
+	return "A new CHAP secret ends no session, but the host needs it at its next login, also after a failover. A new " +
 		"CHAP name ends all sessions of the host."
 }
 

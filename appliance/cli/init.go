@@ -28,8 +28,8 @@ type initCmd struct {
 
 func (initCmd) examples() []example {
 	return []example{
-		{"Begin a new cluster:", "pmsapp init"},
-		{"Restore the cluster from a backup of the catalog:", "pmsapp init --restore FILE"},
+		{line: "pmsapp init"},
+		{line: "pmsapp init --restore FILE"},
 	}
 }
 
@@ -37,11 +37,8 @@ func (initCmd) examples() []example {
 func (initCmd) Help() string {
 	return "With --restore, --yes goes on even if nodes of the old cluster still run. They are superseded, and stop " +
 		"serving.\n\n" +
-		"To use --encrypt in a script, save the recovery sheet to a file, and repeat the command with --sheet " +
-		"FILE. On a node, put that file in /run, so that it is never written to a disk.\n\n" +
-		"After --restore, the snapshots that already exist do not expire, because somebody might have extended " +
-		"their expiry since the backup. Snapshots that are found in the pools are listed only while their volume " +
-		"is below its limit of 1,000 snapshots."
+		"To use --encrypt in a script, save the recovery sheet to a file, and repeat the command with --sheet FILE. " +
+		"On a node, put that file in /run, so that it is never written to a disk."
 }
 
 func (cmd initCmd) Run(e *env) error {

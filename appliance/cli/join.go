@@ -23,9 +23,9 @@ type joinCmd struct {
 
 func (joinCmd) examples() []example {
 	return []example{
-		{"Make this machine a node, with a token of the cluster:", "pmsapp join -"},
-		{"Join after this host was reinstalled:", "pmsapp join - --reinstalled"},
-		{"Join with a direct cable:", "pmsapp join - --link 10.10.12.2"},
+		{line: "pmsapp join -"},
+		{line: "pmsapp join - --reinstalled"},
+		{line: "pmsapp join - --link 10.10.12.2"},
 	}
 }
 
@@ -43,12 +43,9 @@ func (cmd joinCmd) token(e *env) (string, error) {
 
 // Help implements kong.HelpProvider.
 func (joinCmd) Help() string {
-	return "The command tests the connections in both directions between this machine and the cluster's " +
-		"nodes.\n\n" +
-		"A new node first receives the catalog, which can take ten minutes with a million files in shares. Leave " +
+	return "A new node first receives the catalog, which can take ten minutes with a million files in shares. Leave " +
 		"it running, because a restart or another interruption begins the transfer again.\n\n" +
-		"After --reinstalled, the node's replicas are compared with the other replicas, and only the differences " +
-		"are copied. The old installation can never join the cluster again."
+		"After --reinstalled, the old installation can never join the cluster again."
 }
 
 func (cmd joinCmd) Run(e *env) error {

@@ -14,8 +14,8 @@ type transferCmd struct {
 
 func (transferCmd) examples() []example {
 	return []example{
-		{"Hand the leadership to another node:", "pmsapp leader transfer"},
-		{"Hand the leadership to a node:", "pmsapp hand-over node2"},
+		{line: "pmsapp leader transfer"},
+		{line: "pmsapp hand-over node2"},
 	}
 }
 

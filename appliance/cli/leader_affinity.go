@@ -14,8 +14,8 @@ type leaderBesideCmd struct {
 
 func (leaderBesideCmd) examples() []example {
 	return []example{
-		{"Let the leadership move to the node on the machine of the busiest host:", "pmsapp leader affinity on"},
-		{"See where hosts are, and why the leadership stays:", "pmsapp leader affinity"},
+		{line: "pmsapp leader affinity on"},
+		{line: "pmsapp leader affinity"},
 	}
 }
 

@@ -22,7 +22,7 @@ type lunCmds struct {
 type lunListCmd struct{}
 
 func (lunListCmd) examples() []example {
-	return []example{{"List LUNs:", "pmsapp lun list"}}
+	return []example{{line: "pmsapp lun list"}}
 }
 
 func (lunListCmd) Run(e *env) error {
@@ -69,7 +69,7 @@ type lunUnexportCmd struct {
 }
 
 func (lunUnexportCmd) examples() []example {
-	return []example{{"Take a volume away from all hosts:", "pmsapp lun unexport vm1"}}
+	return []example{{line: "pmsapp lun unexport vm1"}}
 }
 
 func (cmd lunUnexportCmd) Run(e *env, c *api.Client) error {
@@ -90,7 +90,7 @@ type lunMapCmd struct {
 
 func (lunMapCmd) examples() []example {
 	return []example{
-		{"Give a volume to a host that was added (pmsapp host add):", "pmsapp lun map vm1 pve1"},
+		{line: "pmsapp lun map vm1 pve1"},
 		{"Forbid the writes of one host:", "pmsapp lun map vm1 pve1 --change --read-only"},
 	}
 }
@@ -140,7 +140,7 @@ type lunUnmapCmd struct {
 }
 
 func (lunUnmapCmd) examples() []example {
-	return []example{{"Take a volume away from a host to which it is mapped:", "pmsapp lun unmap vm1 pve1"}}
+	return []example{{line: "pmsapp lun unmap vm1 pve1"}}
 }
 
 func (cmd lunUnmapCmd) Run(e *env, c *api.Client) error {

@@ -37,9 +37,6 @@ func (lunExportCmd) examples() []example {
 		{"Give it to a machine that was not added as a host:",
 			"pmsapp lun export vm1 --initiator iqn.1998-01.com.example:host1 --address 192.168.1.21"},
 		{"Change which hosts may use a volume:", "pmsapp lun export vm1 --change --host esx1 --host esx2 --only-hosts"},
-		{"Let one more initiator use a volume:", "pmsapp lun export vm1 --add-initiator IQN"},
-		{"Allow logins only from some addresses:", "pmsapp lun export vm1 --change --address 192.168.1.21"},
-		{"Forbid writes:", "pmsapp lun export vm1 --change --read-only"},
 	}
 }
 
@@ -47,12 +44,10 @@ func (lunExportCmd) examples() []example {
 func (lunExportCmd) Help() string {
 	return "--address and --chap-user hold only for the initiators that belong to none of the export's hosts. A " +
 		"change with --initiator ends the access of the hosts that it does not name.\n\n" +
-		"CHAP works with MD5, SHA-1, SHA-256 and SHA3-256. Linux in FIPS mode needs " +
-		"node.session.auth.chap_algs = SHA256. After three wrong CHAP passwords, the host must wait up to a " +
-		"minute between attempts. This delay ends with a successful login, with a change of the password, or " +
-		"after ten minutes.\n\n" +
-		"For a libvirt pool of type iscsi-direct, enter the target name by hand, because " +
-		"find-storage-pool-sources crashes libvirt 9.0."
+		"CHAP works with MD5, SHA-1, SHA-256 and SHA3-256. Linux in FIPS mode needs node.session.auth.chap_algs = " +
+		"SHA256.\n\n" +
+		"For a libvirt pool of type iscsi-direct, enter the target name by hand, because find-storage-pool-sources " +
+		"crashes libvirt 9.0."
 }
 
 func (cmd lunExportCmd) Run(e *env) error {

@@ -11,7 +11,7 @@ import (
 type lunVerifyCmd struct{}
 
 func (lunVerifyCmd) examples() []example {
-	return []example{{"Check that all portals show the same LUNs:", "pmsapp lun verify"}}
+	return []example{{line: "pmsapp lun verify"}}
 }
 
 func (lunVerifyCmd) Run(e *env, c *api.Client) error {

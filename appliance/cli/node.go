@@ -27,7 +27,7 @@ type nodeCmds struct {
 type nodeListCmd struct{}
 
 func (nodeListCmd) examples() []example {
-	return []example{{"List the nodes:", "pmsapp node list"}}
+	return []example{{line: "pmsapp node list"}}
 }
 
 func (nodeListCmd) Run(e *env, c *api.Client) error {
@@ -79,7 +79,7 @@ type nodeRemoveCmd struct {
 }
 
 func (nodeRemoveCmd) examples() []example {
-	return []example{{"Remove a node for good:", "pmsapp node remove node2"}}
+	return []example{{line: "pmsapp node remove node2"}}
 }
 
 func (cmd nodeRemoveCmd) Run(e *env) error {

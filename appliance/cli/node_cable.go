@@ -18,7 +18,7 @@ type nodeCableCmds struct {
 type cableListCmd struct{}
 
 func (cableListCmd) examples() []example {
-	return []example{{"See which direct cables there are:", "pmsapp node cable list"}}
+	return []example{{line: "pmsapp node cable list"}}
 }
 
 func (cableListCmd) Run(e *env) error {
@@ -30,18 +30,15 @@ type cableAddCmd struct {
 }
 
 func (cableAddCmd) examples() []example {
-	return []example{
-		{"Copy data over the cable whose ends have addresses in this subnet:", "pmsapp node cable add 10.10.12.0/24"},
-	}
+	return []example{{line: "pmsapp node cable add 10.10.12.0/24"}}
 }
 
 // Help implements kong.HelpProvider.
 func (cableAddCmd) Help() string {
-	return "In a routed mesh, as with Thunderbolt or Proxmox' fabrics, each host has one /32 address. Name a " +
-		"subnet that contains all these addresses. A node starts even if its cable is absent.\n\n" +
-		"When a link fails, the replicas stay in sync only if peers.noop_timeout and peers.recovery_timeout are " +
-		"at least 2 s. The traffic returns to the link when it has worked for 5 s. After repeated failures, that " +
-		"delay grows to as much as 5 minutes."
+	return "In a routed mesh, as with Thunderbolt or Proxmox' fabrics, each host has one /32 address. Name a subnet " +
+		"that contains all these addresses.\n\n" +
+		"When a link fails, the replicas stay in sync only if peers.noop_timeout and peers.recovery_timeout are at " +
+		"least 2 s."
 }
 
 func (cmd cableAddCmd) Run(e *env) error {
@@ -51,7 +48,7 @@ func (cmd cableAddCmd) Run(e *env) error {
 type cableRemoveCmd cableAddCmd
 
 func (cableRemoveCmd) examples() []example {
-	return []example{{"Stop using a cable before you take it away:", "pmsapp node cable remove 10.10.12.0/24"}}
+	return []example{{line: "pmsapp node cable remove 10.10.12.0/24"}}
 }
 
 func (cmd cableRemoveCmd) Run(e *env) error {

@@ -19,8 +19,8 @@ type nodeMaintenanceCmd struct {
 
 func (nodeMaintenanceCmd) examples() []example {
 	return []example{
-		{"Prepare a node for a restart while guests run:", "pmsapp node maintenance node1"},
-		{"Take the node back after the restart:", "pmsapp node maintenance node1 --end"},
+		{line: "pmsapp node maintenance node1"},
+		{line: "pmsapp node maintenance node1 --end"},
 	}
 }
 

@@ -12,16 +12,15 @@ type nodeRejoinCmd struct {
 }
 
 func (nodeRejoinCmd) examples() []example {
-	return []example{{"Take a node back after that, when it runs again:", "pmsapp node rejoin node2"}}
+	return []example{{line: "pmsapp node rejoin node2"}}
 }
 
 // Help implements kong.HelpProvider.
 func (nodeRejoinCmd) Help() string {
-	return "After cluster force-quorum --new-cluster or init --restore, the other nodes are superseded: they " +
-		"start, but serve nothing. Run this on a node of the cluster that serves. The superseded node restarts " +
-		"as a member, and its replicas are resynced.\n\n" +
-		"Each node keeps its former catalog in its state directory, under before-TIME. If the surviving node " +
-		"dies before the resync ends, force the rejoined node's replicas with pmsapp volume force --incomplete."
+	return "Run this on a node of the cluster that serves. The superseded node restarts as a member, and its " +
+		"replicas are resynced.\n\n" +
+		"If the surviving node dies before the resync ends, force the rejoined node's replicas with pmsapp volume " +
+		"force --incomplete."
 }
 
 func (cmd nodeRejoinCmd) Run(e *env, c *api.Client) error {

@@ -20,17 +20,14 @@ type nodeReplaceCmd struct {
 }
 
 func (nodeReplaceCmd) examples() []example {
-	return []example{{"Replace a node by a new one:", "pmsapp node replace node2 node4"}}
+	return []example{{line: "pmsapp node replace node2 node4"}}
 }
 
 // Help implements kong.HelpProvider.
 func (nodeReplaceCmd) Help() string {
 	return fewerCopiesHelp +
-		"Automatic rebuilds and --keep do not wait for --accept-loss. Instead, a replica with the only copy " +
-		"of some data is kept, or is resynced without changing that data.\n\n" +
 		"A cluster of seven nodes cannot take an eighth, so there you remove the old node before you add the new " +
-		"one, as the guide \"Replace a node\" does. Skip the drain before that removal if the old node is dead " +
-		"or a witness."
+		"one, as the guide \"Replace a node\" does."
 }
 
 func (cmd nodeReplaceCmd) Run(e *env) error {

@@ -27,11 +27,9 @@ func (nodeRestartCmd) examples() []example {
 // Help implements kong.HelpProvider.
 func (nodeRestartCmd) Help() string {
 	return "Also run this after you have replaced the program by hand, or if policy-rc.d forbids the package to " +
-		"restart it. needrestart never restarts the node. A node in maintenance restarts as soon as the " +
-		"maintenance reports that it can be shut down. Other nodes do not restart until that maintenance has " +
-		"ended.\n\n" +
-		"systemctl restart pmsapp skips all checks. You need it in one case: the leader's restart waits because " +
-		"the nodes' addresses disagree, and you have corrected them in the leader's configuration file."
+		"restart it.\n\n" +
+		"systemctl restart pmsapp skips all checks. You need it in one case: the leader's restart waits because the " +
+		"nodes' addresses disagree, and you have corrected them in the leader's configuration file."
 }
 
 func (cmd nodeRestartCmd) Run(e *env) error {

@@ -14,16 +14,12 @@ type nodeSetCmd struct {
 }
 
 func (nodeSetCmd) examples() []example {
-	return []example{
-		{"Say where a node stands:", "pmsapp node set node1 --room office"},
-		{"Clear its room:", "pmsapp node set node1 --no-room"},
-	}
+	return []example{{line: "pmsapp node set node1 --room office"}}
 }
 
 // Help implements kong.HelpProvider.
 func (nodeSetCmd) Help() string {
-	return "Rooms also apply to rebuilds, drains and volumes that plugins create. A node keeps its room when it " +
-		"rejoins, is reinstalled, or forces the quorum. Rooms are not restored from a backup repository."
+	return "Rooms are not restored from a backup repository."
 }
 
 func (cmd nodeSetCmd) Run(e *env, c *api.Client) error {

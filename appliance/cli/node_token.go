@@ -22,7 +22,7 @@ type nodeTokenCmd struct {
 }
 
 func (nodeTokenCmd) examples() []example {
-	return []example{{"Let one more machine join:", "pmsapp node token"}}
+	return []example{{line: "pmsapp node token"}}
 }
 
 func (cmd nodeTokenCmd) Run(e *env) error {

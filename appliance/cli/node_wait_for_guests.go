@@ -16,9 +16,7 @@ type nodeLingerCmd struct {
 }
 
 func (nodeLingerCmd) examples() []example {
-	return []example{
-		{"Wait until no Proxmox guest needs this node, before its machine shuts down:", "pmsapp node linger"},
-	}
+	return []example{{line: "pmsapp node linger"}}
 }
 
 // lingerRound is the timeout of one API call that asks whether guests still need this node.
@@ -26,9 +24,9 @@ const lingerRound = 10 * time.Second
 
 // Help implements kong.HelpProvider.
 func (nodeLingerCmd) Help() string {
-	return "A machine's shutdown runs this command, but systemctl stop pmsapp does not. The wait ends early if " +
-		"no guest has stopped for 4 minutes. The node then stops even if the cluster loses its quorum by that, " +
-		"as when the witness is off. In that case the other host's guests wait until this node is back."
+	return "A machine's shutdown runs this command, but systemctl stop pmsapp does not. After the wait, the node " +
+		"stops even if the cluster loses its quorum by that, as when the witness is off. In that case the other " +
+		"host's guests wait until this node is back."
 }
 
 func (cmd nodeLingerCmd) Run(e *env, c *api.Client) error {

@@ -24,7 +24,7 @@ type notifyCmds struct {
 type notifyListCmd struct{}
 
 func (notifyListCmd) examples() []example {
-	return []example{{"See who gets messages, and why somebody gets none:", "pmsapp notify list"}}
+	return []example{{line: "pmsapp notify list"}}
 }
 
 // Help implements kong.HelpProvider.
@@ -79,9 +79,7 @@ type notifyAddCmd struct {
 }
 
 func (notifyAddCmd) examples() []example {
-	return []example{
-		{"Send email about warnings:", "pmsapp notify add ops smtps://mail.example.com --to ops@example.com"},
-	}
+	return []example{{line: "pmsapp notify add ops smtps://mail.example.com --to ops@example.com"}}
 }
 
 // formOf guesses the type of a receiver (mail, slack, ntfy or webhook) from its URL.
@@ -102,26 +100,23 @@ func formOf(address string) string {
 
 // Help implements kong.HelpProvider.
 func (notifyAddCmd) Help() string {
-	return "A receiver gets at most one message a minute, and one in 15 minutes about a recurring problem. A new " +
-		"or critical problem does not wait that long. A receiver that was unreachable later gets the messages " +
-		"that it has missed, including one weekly report. In messages, a missing disk keeps its name, such as " +
-		"sdb, until its node restarts or another node becomes the leader.\n\n" +
+	return "A receiver gets at most one message a minute, and one in 15 minutes about a recurring problem. A new or " +
+		"critical problem does not wait that long.\n\n" +
 		"The wording of messages can change. So a webhook should rely on the keys kind, warning, level, node and " +
-		"volume of each entry in \"items\". The weekly report is an item of the kind \"weekly\", with its " +
-		"figures in \"sections\". The key that signs a webhook's messages is shown only once. Write a key of " +
-		"your own as whsec_KEY, in base64.\n\n" +
+		"volume of each entry in \"items\". The weekly report is an item of the kind \"weekly\", with its figures in " +
+		"\"sections\". The key that signs a webhook's messages is shown only once. Write a key of your own as " +
+		"whsec_KEY, in base64.\n\n" +
 		"The webhooks of Teams (Workflows), Discord and Google Chat are recognized by their addresses, as is " +
 		"https://api.telegram.org/botTOKEN/sendMessage?chat_id=ID. Teams confirms a message before its workflow " +
-		"runs, so look for the test message in the channel. " +
-		"For Mattermost and Rocket.Chat, give - as the address, add --type slack, and paste the webhook's URL. " +
-		"For Matrix, give the https:// address of your homeserver, --type matrix, and the id of the room, as in " +
-		"--to '!room:example.com'.\n\n" +
-		"Microsoft 365 works without OAuth if your site has a fixed public address and can use port 25. Create " +
-		"an Exchange connector from \"Your organization's email server\", and enter that address in it. Then " +
-		"send without a login to smtp://YOUR-MX-HOST:25.\n\n" +
+		"runs, so look for the test message in the channel. For Mattermost and Rocket.Chat, give - as the address, " +
+		"add --type slack, and paste the webhook's URL. For Matrix, give the https:// address of your homeserver, " +
+		"--type matrix, and the id of the room, as in --to '!room:example.com'.\n\n" +
+		"Microsoft 365 works without OAuth if your site has a fixed public address and can use port 25. Create an " +
+		"Exchange connector from \"Your organization's email server\", and enter that address in it. Then send " +
+		"without a login to smtp://YOUR-MX-HOST:25.\n\n" +
 		"For OAuth at Google, create a client of the type \"Desktop app\". Set it to \"In production\", or its " +
-		"tokens expire after 7 days. Save a refresh token for the scope https://mail.google.com/ in a file. Then " +
-		"add smtps://smtp.gmail.com with --user, --client-id, --refresh-token-file and --token-url " +
+		"tokens expire after 7 days. Save a refresh token for the scope https://mail.google.com/ in a file. Then add " +
+		"smtps://smtp.gmail.com with --user, --client-id, --refresh-token-file and --token-url " +
 		"https://oauth2.googleapis.com/token."
 }
 
@@ -203,14 +198,12 @@ type notifyRemoveCmd struct {
 }
 
 func (notifyRemoveCmd) examples() []example {
-	return []example{{"Stop sending messages to a receiver:", "pmsapp notify remove ops"}}
+	return []example{{line: "pmsapp notify remove ops"}}
 }
 
 // Help implements kong.HelpProvider.
 func (notifyRemoveCmd) Help() string {
-	return "When you remove or change a receiver, it gets the warning protection-reduced as a last message. " +
-		"Sending that message is retried for an hour. pmsapp resync pause raises the same warning. That warning " +
-		"does not make pmsapp status --check fail."
+	return "When you remove or change a receiver, it gets the warning protection-reduced as a last message."
 }
 
 func (cmd notifyRemoveCmd) Run(e *env, c *api.Client) error {
@@ -225,7 +218,7 @@ type notifyTestCmd struct {
 }
 
 func (notifyTestCmd) examples() []example {
-	return []example{{"Send a message now:", "pmsapp notify test ops"}}
+	return []example{{line: "pmsapp notify test ops"}}
 }
 
 func (cmd notifyTestCmd) Run(e *env, c *api.Client) error {

@@ -29,20 +29,14 @@ type poolCmds struct {
 type poolListCmd struct{}
 
 func (poolListCmd) examples() []example {
-	return []example{
-		{"See how full the pools are, and when they will be full:", "pmsapp pool list"},
-		{"See the class of each pool, and how much is available in each class:", "pmsapp pool list"},
-	}
+	return []example{{line: "pmsapp pool list"}}
 }
 
 // Help implements kong.HelpProvider.
 func (poolListCmd) Help() string {
-	return "A pool in an LVM thin pool or a zpool shows only as much free space as that layer has left. LVM's " +
-		"automatic extension does not count until it has happened. Shortly before the layer is full, guests get " +
-		"the error for lack of space, and no snapshot is deleted. systemctl mask --now pmsapp-layers switches " +
-		"this limit and its warning off, and pmsapp status then notes that.\n\n" +
-		"The figures for used space can be up to two minutes old. The space that Proxmox shows as \"Available\" " +
-		"takes the storage's class and number of replicas into account."
+	return "A pool in an LVM thin pool or a zpool shows only as much free space as that layer has left. Shortly " +
+		"before the layer is full, guests get the error for lack of space, and no snapshot is deleted. systemctl " +
+		"mask --now pmsapp-layers switches this limit and its warning off, and pmsapp status then notes that."
 }
 
 func (poolListCmd) Run(e *env, c *api.Client) error {
@@ -123,19 +117,14 @@ type poolAddCmd struct {
 }
 
 func (poolAddCmd) examples() []example {
-	return []example{
-		{"Use a new directory or disk:", "pmsapp pool add /srv/pool2"},
-		{"Add a pool with a class:", "pmsapp pool add /srv/pool2 --class ssd"},
-	}
+	return []example{{line: "pmsapp pool add /srv/pool2"}}
 }
 
 // Help implements kong.HelpProvider.
 func (poolAddCmd) Help() string {
-	return "A device needs at least 8 MiB, and blocks of 512 or 4096 bytes. For a trial, a regular file can be " +
-		"the device. A device's space is freed and trimmed in units of 1 MiB, when a whole unit is discarded or " +
-		"contains only zeros.\n\n" +
-		"A pool's disk never spins down. The node writes to the disk every 5 s, so that a failure is noticed " +
-		"even while no guest uses the disk.\n\n" +
+	return "A device needs at least 8 MiB, and blocks of 512 or 4096 bytes. For a trial, a regular file can be the " +
+		"device.\n\n" +
+		"A pool's disk never spins down.\n\n" +
 		"If a blank disk has the path of a missing pool, you can add it only with pmsapp pool replace."
 }
 
@@ -175,7 +164,7 @@ type poolEvacuateCmd struct {
 }
 
 func (poolEvacuateCmd) examples() []example {
-	return []example{{"Move everything from a pool to other nodes:", "pmsapp pool evacuate node2 /srv/pool1"}}
+	return []example{{line: "pmsapp pool evacuate node2 /srv/pool1"}}
 }
 
 func (cmd poolEvacuateCmd) Run(e *env, c *api.Client) error {

@@ -15,7 +15,7 @@ type poolExtendCmd struct {
 }
 
 func (poolExtendCmd) examples() []example {
-	return []example{{"Add a disk to a joined pool:", "pmsapp pool extend node1 /dev/mapper/pmsapp_3f9a1c-joined sde"}}
+	return []example{{line: "pmsapp pool extend node1 /dev/mapper/pmsapp_3f9a1c-joined sde"}}
 }
 
 func (cmd poolExtendCmd) Run(e *env, c *api.Client) error {

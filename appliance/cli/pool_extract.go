@@ -29,8 +29,7 @@ type poolExtractCmd struct {
 
 func (poolExtractCmd) examples() []example {
 	return []example{
-		{"Get a volume back from that disk, as a raw image:",
-			"pmsapp pool extract /dev/sdb vm1 --to /mnt/rescue/vm1.img"},
+		{line: "pmsapp pool extract /dev/sdb vm1 --to /mnt/rescue/vm1.img"},
 		{"Get one directory of a share's snapshot from an image by ddrescue:",
 			"pmsapp pool extract sdb.img files --mapfile sdb.map --snapshot monday --path vm1 --to /mnt/rescue/files"},
 	}
@@ -44,17 +43,15 @@ type extractReport struct {
 
 // Help implements kong.HelpProvider.
 func (poolExtractCmd) Help() string {
-	return "This needs no node and no configuration, changes nothing on the disk, and overwrites no file. A " +
-		"volume becomes a sparse raw image. The command verifies checksums, and goes on past bad blocks. It " +
-		"names what is damaged or uncertain, and then ends with the status 1.\n\n" +
-		"Data that is marked \"damaged\" is corrupt, or was replaced by zeros. \"uncertain\" data might belong " +
-		"to another file, or to another time. \"unverified\" data has no checksum yet, which is normal after a " +
-		"power cut. Files keep their hard links, times and modes, but not their setuid and setgid bits. They " +
-		"keep their owners if you run the command as root.\n\n" +
-		"The names of volumes and files come from a copy of the catalog in the pool, which is normally 2 s " +
-		"behind. A pool from release 0.3.0 or earlier does not store the names of its volumes, or the " +
-		"directories of its shares. For such a pool, specify each volume by its id, and extract each share as an " +
-		"image."
+	return "The command changes nothing on the disk, and overwrites no file. A volume becomes a sparse raw image. " +
+		"The command verifies checksums, and goes on past bad blocks. It names what is damaged or uncertain, and " +
+		"then ends with the status 1.\n\n" +
+		"Data that is marked \"damaged\" is corrupt, or was replaced by zeros. \"uncertain\" data might belong to " +
+		"another file, or to another time. \"unverified\" data has no checksum yet, which is normal after a power " +
+		"cut. Files keep their hard links, times and modes, but not their setuid and setgid bits. They keep their " +
+		"owners if you run the command as root.\n\n" +
+		"A pool from release 0.3.0 or earlier does not store the names of its volumes, or the directories of its " +
+		"shares. For such a pool, specify each volume by its id, and extract each share as an image."
 }
 
 func (cmd poolExtractCmd) Run(e *env) error {

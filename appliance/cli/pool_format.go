@@ -26,7 +26,7 @@ type poolFormatCmd struct {
 }
 
 func (poolFormatCmd) examples() []example {
-	return []example{{"Erase a disk so that it can become a pool:", "pmsapp pool format /dev/disk/by-id/DISK --wipe"}}
+	return []example{{line: "pmsapp pool format /dev/disk/by-id/DISK --wipe"}}
 }
 
 func (cmd poolFormatCmd) Run(e *env) error {

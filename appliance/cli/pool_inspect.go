@@ -51,14 +51,14 @@ type poolInspectCmd struct {
 }
 
 func (poolInspectCmd) examples() []example {
-	return []example{{"See what a rescued data disk has:", "pmsapp pool inspect /dev/sdb"}}
+	return []example{{line: "pmsapp pool inspect /dev/sdb"}}
 }
 
 // Help implements kong.HelpProvider.
 func (poolInspectCmd) Help() string {
-	return "This needs no node and no configuration, and changes nothing on the disk. Of two replicas of a volume, " +
-		"the one with the higher SEQUENCE has the later writes, unless it was resyncing. But if their LINEAGE " +
-		"differs, or each counts another as absent, each may have writes of its own: extract both."
+	return "The command changes nothing on the disk. Of two replicas of a volume, the one with the higher SEQUENCE " +
+		"has the later writes, unless it was resyncing. But if their LINEAGE differs, or each counts another as " +
+		"absent, each may have writes of its own: extract both."
 }
 
 func (cmd poolInspectCmd) Run(e *env) error {

@@ -20,7 +20,7 @@ type poolJoinCmd struct {
 }
 
 func (poolJoinCmd) examples() []example {
-	return []example{{"Make one pool of three disks:", "pmsapp pool join node1 sdb sdc sdd"}}
+	return []example{{line: "pmsapp pool join node1 sdb sdc sdd"}}
 }
 
 func (cmd poolJoinCmd) Run(e *env, c *api.Client) error {

@@ -17,7 +17,7 @@ type poolLeftoverCmds struct {
 type poolLeftoverListCmd struct{}
 
 func (poolLeftoverListCmd) examples() []example {
-	return []example{{"See which replicas no volume uses, and how much space they take:", "pmsapp pool leftover list"}}
+	return []example{{line: "pmsapp pool leftover list"}}
 }
 
 func (poolLeftoverListCmd) Run(e *env, c *api.Client) error {
@@ -50,7 +50,7 @@ type poolLeftoverDeleteCmd struct {
 }
 
 func (poolLeftoverDeleteCmd) examples() []example {
-	return []example{{"Free the space of such a replica:", "pmsapp pool leftover delete vm1 --node node2 --yes"}}
+	return []example{{line: "pmsapp pool leftover delete vm1 --node node2 --yes"}}
 }
 
 func (cmd poolLeftoverDeleteCmd) Run(e *env, c *api.Client) error {

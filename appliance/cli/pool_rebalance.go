@@ -24,8 +24,7 @@ func (poolRebalanceCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (poolRebalanceCmd) Help() string {
-	return "Replicas move from SSDs to hard disks only if guests would otherwise stop. Moves that spread " +
-		"replicas over rooms keep the destination pools below 75 % full."
+	return "Replicas move from SSDs to hard disks only if guests would otherwise stop."
 }
 
 func (cmd poolRebalanceCmd) Run(e *env, c *api.Client) error {

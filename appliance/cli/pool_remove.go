@@ -18,9 +18,7 @@ type poolRemoveCmd struct {
 }
 
 func (poolRemoveCmd) examples() []example {
-	return []example{
-		{"Remove a pool from the cluster, even if its disk is dead:", "pmsapp pool remove node2 /srv/pool1"},
-	}
+	return []example{{line: "pmsapp pool remove node2 /srv/pool1"}}
 }
 
 const fewerCopiesHelp = "With --accept reduces-protection or --yes, replicas for which no other node has space are " +
@@ -29,13 +27,11 @@ const fewerCopiesHelp = "With --accept reduces-protection or --yes, replicas for
 // Help implements kong.HelpProvider.
 func (poolRemoveCmd) Help() string {
 	return fewerCopiesHelp +
-		"A replica stays in the old pool until another pool has space for it. It is deleted instead if you " +
-		"accept that, if its volume has three replicas, or if its volume is in the trash. Deleting the last copy " +
-		"of a volume in the trash needs --yes. The command fails if something holds it up for three minutes. " +
-		"Clones stay thin, and volumes in the trash move, too. A removed pool stays removed even if the " +
-		"configuration file names it.\n\n" +
-		"pmsapp pool replace follows the same rules, and its new pool inherits a class that you had set on the " +
-		"old one."
+		"A replica stays in the old pool until another pool has space for it. It is deleted instead if you accept " +
+		"that, if its volume has three replicas, or if its volume is in the trash. A removed pool stays removed even " +
+		"if the configuration file names it.\n\n" +
+		"pmsapp pool replace follows the same rules, and its new pool inherits a class that you had set on the old " +
+		"one."
 }
 
 func (cmd poolRemoveCmd) Run(e *env) error {

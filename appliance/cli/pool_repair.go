@@ -14,10 +14,7 @@ type poolRepairCmd struct {
 }
 
 func (poolRepairCmd) examples() []example {
-	return []example{
-		{"Get a pool back after a partition or LVM was put on its disk by mistake:",
-			"pmsapp pool repair /dev/disk/by-id/DISK"},
-	}
+	return []example{{line: "pmsapp pool repair /dev/disk/by-id/DISK"}}
 }
 
 // Help implements kong.HelpProvider.

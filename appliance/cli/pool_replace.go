@@ -18,9 +18,7 @@ type poolReplaceCmd struct {
 }
 
 func (poolReplaceCmd) examples() []example {
-	return []example{
-		{"Replace a disk, whether it works or is dead:", "pmsapp pool replace node2 /srv/pool1 /srv/pool2"},
-	}
+	return []example{{line: "pmsapp pool replace node2 /srv/pool1 /srv/pool2"}}
 }
 
 // Help implements kong.HelpProvider.

@@ -20,8 +20,8 @@ type poolSetCmd struct {
 
 func (poolSetCmd) examples() []example {
 	return []example{
-		{"Change the class of a pool:", "pmsapp pool set node2 /srv/pool2 --class archive"},
-		{"Give a directory a size:", "pmsapp pool set node2 /srv/pmsapp --size 200G"},
+		{line: "pmsapp pool set node2 /srv/pool2 --class archive"},
+		{line: "pmsapp pool set node2 /srv/pmsapp --size 200G"},
 	}
 }
 
@@ -29,9 +29,8 @@ func (poolSetCmd) examples() []example {
 func (poolSetCmd) Help() string {
 	return "A class name has up to 32 lower-case letters, digits, - and _.\n\n" +
 		"A pool at its size is full, so it deletes scheduled snapshots. The reserve only refuses new data, because " +
-		"the machine's own files can reach it. A new pool on the file system of the system or of the state " +
-		"directory gets a reserve of a tenth of it, at most 16 GiB, and at most half of what is free. In " +
-		"the site's file, size and reserve stand under pools, the node's name and the pool's path."
+		"the machine's own files can reach it. A new pool on the file system of the system or of the state directory " +
+		"gets a reserve of a tenth of it, at most 16 GiB, and at most half of what is free."
 }
 
 func (cmd poolSetCmd) Run(e *env) error {

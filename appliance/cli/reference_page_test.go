@@ -50,7 +50,7 @@ func documentCommand(page *docgen.Page, command *kong.Node, level int) {
 	for paragraph := range strings.SplitSeq(command.Detail, "\n\n") {
 		example, isExample := strings.CutPrefix(paragraph, "\t")
 		if isExample {
-			page.Code(example)
+			page.Code(strings.Split(example, "\n\t")...)
 		} else if paragraph != "" {
 			page.Paragraph(docgen.Escape(paragraph))
 		}

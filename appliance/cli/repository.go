@@ -24,7 +24,7 @@ type repositoryCmds struct {
 type repositoryListCmd struct{}
 
 func (repositoryListCmd) examples() []example {
-	return []example{{"List the repositories:", "pmsapp repository list"}}
+	return []example{{line: "pmsapp repository list"}}
 }
 
 func (repositoryListCmd) Run(e *env, c *api.Client) error {
@@ -62,14 +62,9 @@ type repositoryShowCmd struct {
 
 func (repositoryShowCmd) examples() []example {
 	return []example{
-		{"See the state and the size of a repository:", "pmsapp repository show offsite"},
-		{"Print the recovery sheet again:", "pmsapp repository show offsite --sheet"},
+		{line: "pmsapp repository show offsite"},
+		{line: "pmsapp repository show offsite --sheet"},
 	}
-}
-
-// Help implements kong.HelpProvider.
-func (repositoryShowCmd) Help() string {
-	return "The repository's provider might count more traffic than this command shows."
 }
 
 func (cmd repositoryShowCmd) Run(e *env, c *api.Client) error {
@@ -182,7 +177,7 @@ type repositoryConfirmCmd struct {
 }
 
 func (repositoryConfirmCmd) examples() []example {
-	return []example{{"Prove that you have the recovery sheet:", "pmsapp repository confirm offsite"}}
+	return []example{{line: "pmsapp repository confirm offsite"}}
 }
 
 func (cmd repositoryConfirmCmd) Run(e *env) error {
@@ -206,7 +201,7 @@ type repositoryRemoveCmd struct {
 }
 
 func (repositoryRemoveCmd) examples() []example {
-	return []example{{"Forget a repository:", "pmsapp repository remove offsite"}}
+	return []example{{line: "pmsapp repository remove offsite"}}
 }
 
 func (cmd repositoryRemoveCmd) Run(e *env, c *api.Client) error {
@@ -233,7 +228,7 @@ type repositoryTakeOverCmd struct {
 }
 
 func (repositoryTakeOverCmd) examples() []example {
-	return []example{{"Let this cluster write to a repository, and no other:", "pmsapp repository take-over offsite"}}
+	return []example{{line: "pmsapp repository take-over offsite"}}
 }
 
 func (cmd repositoryTakeOverCmd) Run(e *env, c *api.Client) error {

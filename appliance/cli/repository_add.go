@@ -86,10 +86,7 @@ type repositoryAddCmd struct {
 }
 
 func (repositoryAddCmd) examples() []example {
-	return []example{
-		{"Create a repository, or add one that exists:",
-			"pmsapp repository add offsite s3://s3.example.com/bucket/office"},
-	}
+	return []example{{line: "pmsapp repository add offsite s3://s3.example.com/bucket/office"}}
 }
 
 // addTimeout is how long `repository add` retries while the cluster has no leader.
@@ -97,16 +94,13 @@ const addTimeout = 2 * time.Minute
 
 // Help implements kong.HelpProvider.
 func (repositoryAddCmd) Help() string {
-	return "A repository's directory cannot be inside a pool, the state directory or a pmsApp share. If a " +
-		"versioned bucket lacks a lifecycle rule, pmsapp status warns of that, provided that the access key is " +
-		"allowed to list versions. The provider Wasabi bills each object for at least 90 days.\n\n" +
+	return "A repository's directory cannot be inside a pool, the state directory or a pmsApp share. The provider " +
+		"Wasabi bills each object for at least 90 days.\n\n" +
 		"Instead of two lines, --key-file also takes the CSV file, the JSON or the credentials file of AWS.\n\n" +
-		"With --removable, pmsapp status also warns if one disk stays unplugged for too long: for five weeks if " +
-		"two disks take turns, for ten weeks if three do, and so on. While a disk is unplugged, its backups are " +
-		"not checked, and the pools keep the snapshot of its last backup.\n\n" +
-		"Object locks last 7 days longer than --lock-days. A new cluster that adds an existing repository uses " +
-		"the default of 30 days, and not the former period. That cluster locks nothing if its access key is not " +
-		"allowed to read locks.\n\n" +
+		"While a --removable disk is unplugged, its backups are not checked, and the pools keep the snapshot of its " +
+		"last backup.\n\n" +
+		"A new cluster that adds an existing repository uses the default of 30 days, and not the former period. That " +
+		"cluster locks nothing if its access key is not allowed to read locks.\n\n" +
 		"Some S3 servers, such as MinIO, let clients choose timestamps. On such a server, an intruder with the " +
 		"access key can hide backups from the program kopia, despite object lock. An intruder who also has the " +
 		"passphrase can hide them from --as-of, too."

@@ -16,7 +16,7 @@ type repositorySetCmd struct {
 }
 
 func (repositorySetCmd) examples() []example {
-	return []example{{"Limit the speed of backups:", "pmsapp repository set offsite --limit 5M"}}
+	return []example{{line: "pmsapp repository set offsite --limit 5M"}}
 }
 
 // Help implements kong.HelpProvider.

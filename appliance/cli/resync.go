@@ -20,7 +20,7 @@ type resyncCmd struct {
 type resyncShowCmd struct{}
 
 func (resyncShowCmd) examples() []example {
-	return []example{{"See how fast resyncs and scrubs may be, and why:", "pmsapp resync show"}}
+	return []example{{line: "pmsapp resync show"}}
 }
 
 func (resyncShowCmd) Run(e *env, c *api.Client) error {
@@ -65,7 +65,7 @@ func degradedVolumes(s api.Status) (volumes []string) {
 type resyncResumeCmd struct{}
 
 func (resyncResumeCmd) examples() []example {
-	return []example{{"Let all resyncs and scrubs go on:", "pmsapp resync resume"}}
+	return []example{{line: "pmsapp resync resume"}}
 }
 
 func (resyncResumeCmd) Run(e *env) error {
@@ -78,9 +78,7 @@ type resyncLimitCmd struct {
 }
 
 func (resyncLimitCmd) examples() []example {
-	return []example{
-		{"Limit the speed of all resyncs and scrubs together, in MiB per second:", "pmsapp resync limit 100"},
-	}
+	return []example{{line: "pmsapp resync limit 100"}}
 }
 
 func (cmd resyncLimitCmd) Run(e *env) error {

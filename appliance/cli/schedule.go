@@ -81,9 +81,7 @@ type scheduleCreateCmd struct {
 }
 
 func (scheduleCreateCmd) examples() []example {
-	return []example{
-		{"Have snapshots made regularly:", "pmsapp schedule create guests --volumes 'vm-*' --every 1h --keep-last 24"},
-	}
+	return []example{{line: "pmsapp schedule create guests --volumes 'vm-*' --every 1h --keep-last 24"}}
 }
 
 // windowsFreezeNotice tells of a default of QEMU's guest agent.
@@ -103,16 +101,11 @@ func (r scheduleRules) printLockNotice(e *env) {
 
 // Help implements kong.HelpProvider.
 func (scheduleCreateCmd) Help() string {
-	return "The interval of --every can be 5 minutes to 31 days. Without --zone, the schedule uses the time zone " +
-		"of the machine where you type the command.\n\n" +
-		"Weekly snapshots are made on Monday. Each day has one daily snapshot, also when summer time begins or " +
-		"ends. Schedules follow the time on which most nodes agree, and use pmsApp's own table of time zones. " +
-		"After an outage, a schedule catches up with a single snapshot. For an hour after a jump of the clocks, " +
-		"it deletes nothing. If the snapshot of all volumes at one instant keeps timing out for 10 minutes, each " +
-		"volume gets its snapshot separately. A volume that is unavailable, too slow or full at the scheduled " +
-		"time gets its snapshot as soon as possible afterwards.\n\n" +
-		"If a full pool deletes the newest snapshot of a backup schedule, the next backup reads all data again, " +
-		"but still sends only what is new."
+	return "The interval of --every can be 5 minutes to 31 days. Without --zone, the schedule uses the time zone of " +
+		"the machine where you type the command.\n\n" +
+		"Weekly snapshots are made on Monday. After an outage, a schedule catches up with a single snapshot. If the " +
+		"snapshot of all volumes at one instant keeps timing out for 10 minutes, each volume gets its snapshot " +
+		"separately."
 }
 
 func (cmd scheduleCreateCmd) Run(e *env, c *api.Client) error {
@@ -138,21 +131,16 @@ type scheduleSetCmd struct {
 
 func (scheduleSetCmd) examples() []example {
 	return []example{
-		{"Change a schedule:", "pmsapp schedule set hourly --keep-daily 14"},
-		{"Have a schedule make backups:", "pmsapp schedule set nightly --backup-to offsite"},
-		{"Have the guests of Proxmox frozen, so that their file systems are clean in the backups:",
-			"pmsapp schedule set nightly --freeze"},
-		{"Lock each new snapshot for a week, against ransomware:", "pmsapp schedule set hourly --lock-days 7"},
+		{line: "pmsapp schedule set hourly --keep-daily 14"},
+		{line: "pmsapp schedule set nightly --backup-to offsite"},
+		{line: "pmsapp schedule set nightly --freeze"},
+		{line: "pmsapp schedule set hourly --lock-days 7"},
 	}
 }
 
 // Help implements kong.HelpProvider.
 func (scheduleSetCmd) Help() string {
-	return "With --freeze, a run waits for its freezes for at most 8 minutes, or half of the schedule's " +
-		"interval. Meanwhile its snapshots have names like nightly-pending-3f0c9a12. If no run uses such a " +
-		"snapshot, it is deleted after 30 minutes.\n\n" +
-		"With --lock-days, the lock of a volume's last snapshot is prolonged if the volume has not changed. A " +
-		"schedule that makes backups cannot lock snapshots. A schedule's lock counts only the time in which the " +
+	return "A schedule that makes backups cannot lock snapshots. A schedule's lock counts only the time in which the " +
 		"cluster runs. So an outage prolongs the lock, a wrong clock cannot shorten it, and its end date is an " +
 		"estimate."
 }
@@ -202,7 +190,7 @@ type schedulePauseCmd struct {
 }
 
 func (schedulePauseCmd) examples() []example {
-	return []example{{"Pause a schedule:", "pmsapp schedule pause hourly"}}
+	return []example{{line: "pmsapp schedule pause hourly"}}
 }
 
 func (cmd schedulePauseCmd) Run(e *env) error {
@@ -214,7 +202,7 @@ type scheduleResumeCmd struct {
 }
 
 func (scheduleResumeCmd) examples() []example {
-	return []example{{"Let a paused schedule go on:", "pmsapp schedule resume hourly"}}
+	return []example{{line: "pmsapp schedule resume hourly"}}
 }
 
 func (cmd scheduleResumeCmd) Run(e *env) error {
@@ -224,7 +212,7 @@ func (cmd scheduleResumeCmd) Run(e *env) error {
 type scheduleListCmd struct{}
 
 func (scheduleListCmd) examples() []example {
-	return []example{{"See all schedules, and when the next snapshots are due:", "pmsapp schedule list"}}
+	return []example{{line: "pmsapp schedule list"}}
 }
 
 func (scheduleListCmd) Run(e *env, c *api.Client) error {
@@ -297,7 +285,7 @@ type scheduleShowCmd struct {
 }
 
 func (scheduleShowCmd) examples() []example {
-	return []example{{"See a schedule, with its volumes:", "pmsapp schedule show hourly"}}
+	return []example{{line: "pmsapp schedule show hourly"}}
 }
 
 func (cmd scheduleShowCmd) Run(e *env, c *api.Client) error {
@@ -362,7 +350,7 @@ type schedulePreviewCmd struct {
 }
 
 func (schedulePreviewCmd) examples() []example {
-	return []example{{"See what a schedule keeps, or would keep:", "pmsapp schedule preview hourly --keep-daily 14"}}
+	return []example{{line: "pmsapp schedule preview hourly --keep-daily 14"}}
 }
 
 func (cmd schedulePreviewCmd) Run(e *env) error {
@@ -406,17 +394,14 @@ type scheduleRunCmd struct {
 }
 
 func (scheduleRunCmd) examples() []example {
-	return []example{{"Make the snapshots of a schedule now:", "pmsapp schedule run hourly"}}
+	return []example{{line: "pmsapp schedule run hourly"}}
 }
 
 // Help implements kong.HelpProvider.
 func (scheduleRunCmd) Help() string {
-	return "A manual run never displaces a scheduled snapshot or backup. The schedule's rules keep manual runs " +
-		"beside those, so one manual run can displace another.\n\n" +
-		"If a new backup cannot be compared with its snapshot in three attempts, the backup run ends without " +
-		"that backup.\n\n" +
-		"While Proxmox' service pvestatd is stopped, backup runs might miss changes to a guest's configuration " +
-		"until that guest next starts."
+	return "A manual run never displaces a scheduled snapshot or backup.\n\n" +
+		"While Proxmox' service pvestatd is stopped, backup runs might miss changes to a guest's configuration until " +
+		"that guest next starts."
 }
 
 func (cmd scheduleRunCmd) Run(e *env, c *api.Client) error {
@@ -432,7 +417,7 @@ type scheduleDeleteCmd struct {
 }
 
 func (scheduleDeleteCmd) examples() []example {
-	return []example{{"Delete a schedule:", "pmsapp schedule delete hourly"}}
+	return []example{{line: "pmsapp schedule delete hourly"}}
 }
 
 func (cmd scheduleDeleteCmd) Run(e *env, c *api.Client) error {

@@ -20,7 +20,7 @@ type secondFactorCmds struct {
 type secondFactorListCmd struct{}
 
 func (secondFactorListCmd) examples() []example {
-	return []example{{"See who has a second factor:", "pmsapp second-factor list"}}
+	return []example{{line: "pmsapp second-factor list"}}
 }
 
 // secondFactors is the result of the command `pmsapp second-factor list`.
@@ -64,12 +64,7 @@ type secondFactorRequireCmd struct {
 }
 
 func (secondFactorRequireCmd) examples() []example {
-	return []example{{"Require a second factor of all users:", "pmsapp second-factor require on"}}
-}
-
-// Help implements kong.HelpProvider.
-func (secondFactorRequireCmd) Help() string {
-	return "You must set up your own second factor before you can require one for all users."
+	return []example{{line: "pmsapp second-factor require on"}}
 }
 
 func (cmd secondFactorRequireCmd) Run(e *env, c *api.Client) error {

@@ -15,7 +15,7 @@ type secondFactorEnrolCmd struct {
 }
 
 func (secondFactorEnrolCmd) examples() []example {
-	return []example{{"Set up an authenticator app for your own user:", "pmsapp second-factor enrol anna"}}
+	return []example{{line: "pmsapp second-factor enrol anna"}}
 }
 
 // recoveryCodes is the result of the command `pmsapp second-factor enrol`. It omits the token of the new session.

@@ -21,7 +21,7 @@ type setupCmd struct {
 }
 
 func (setupCmd) examples() []example {
-	return []example{{"Make this machine a node in the browser:", "pmsapp setup"}}
+	return []example{{line: "pmsapp setup"}}
 }
 
 const (

@@ -36,7 +36,7 @@ type shareCmd struct {
 type shareListCmd struct{}
 
 func (shareListCmd) examples() []example {
-	return []example{{"List shares:", "pmsapp share list"}}
+	return []example{{line: "pmsapp share list"}}
 }
 
 func (shareListCmd) Run(e *env) error {
@@ -66,9 +66,7 @@ type shareShowCmd struct {
 }
 
 func (shareShowCmd) examples() []example {
-	return []example{
-		{"See the usage and the clients of a share, and the command that mounts it:", "pmsapp share show images"},
-	}
+	return []example{{line: "pmsapp share show images"}}
 }
 
 func (cmd shareShowCmd) Run(e *env) error {
@@ -143,16 +141,13 @@ type shareCreateCmd struct {
 }
 
 func (shareCreateCmd) examples() []example {
-	return []example{{"Create a share:", "pmsapp share create images --size 200G"}}
+	return []example{{line: "pmsapp share create images --size 200G"}}
 }
 
 // Help implements kong.HelpProvider.
 func (shareCreateCmd) Help() string {
-	return "A share's minimum size is 1 MiB. If a share's pools are short of space, df shows less than the " +
-		"share's real size. Preallocating a disk image reserves no space, because zeros take none. Backup " +
-		"programs and du leave out the hidden folder .snapshots.\n\n" +
-		"If you replace a share by another of the same name, clients get \"Stale file handle\" until they mount " +
-		"it again."
+	return "If a share's pools are short of space, df shows less than the share's real size. Preallocating a disk " +
+		"image reserves no space, because zeros take none."
 }
 
 func (cmd shareCreateCmd) Run(e *env) error {
@@ -199,7 +194,7 @@ type shareResizeCmd struct {
 }
 
 func (shareResizeCmd) examples() []example {
-	return []example{{"Make a share larger:", "pmsapp share resize images +100G"}}
+	return []example{{line: "pmsapp share resize images +100G"}}
 }
 
 func (cmd shareResizeCmd) Run(e *env) error {
@@ -223,7 +218,7 @@ type shareDeleteCmd struct {
 }
 
 func (shareDeleteCmd) examples() []example {
-	return []example{{"Delete a share:", "pmsapp share delete images"}}
+	return []example{{line: "pmsapp share delete images"}}
 }
 
 func (cmd shareDeleteCmd) Run(e *env) error {
@@ -261,7 +256,7 @@ type shareUnexportCmd struct {
 }
 
 func (shareUnexportCmd) examples() []example {
-	return []example{{"Take a share away from clients:", "pmsapp share unexport images --client 192.168.1.0/24"}}
+	return []example{{line: "pmsapp share unexport images --client 192.168.1.0/24"}}
 }
 
 func (cmd shareUnexportCmd) Run(e *env) error {
@@ -285,7 +280,7 @@ func (cmd shareUnexportCmd) Run(e *env) error {
 type shareDisableCmd struct{}
 
 func (shareDisableCmd) examples() []example {
-	return []example{{"Close the ports of NFS when no share has clients:", "pmsapp share disable"}}
+	return []example{{line: "pmsapp share disable"}}
 }
 
 func (shareDisableCmd) Run(e *env) error { return e.setNFS(api.SetNFS{On: new(false)}) }

@@ -8,9 +8,7 @@ type shareAcceptFilesCmd struct {
 }
 
 func (shareAcceptFilesCmd) examples() []example {
-	return []example{
-		{"Let a guest use its disks again:", "pmsapp share accept-files images /images/100"},
-	}
+	return []example{{line: "pmsapp share accept-files images /images/100"}}
 }
 
 func (cmd shareAcceptFilesCmd) Run(e *env, c *api.Client) error {

@@ -14,12 +14,7 @@ type shareEnableCmd struct {
 }
 
 func (shareEnableCmd) examples() []example {
-	return []example{{"Let clients mount shares:", "pmsapp share enable"}}
-}
-
-// Help implements kong.HelpProvider.
-func (shareEnableCmd) Help() string {
-	return "NFS is off by default, because many machines have an NFS server of their own."
+	return []example{{line: "pmsapp share enable"}}
 }
 
 func (cmd shareEnableCmd) Run(e *env) error {

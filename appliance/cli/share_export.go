@@ -24,7 +24,7 @@ type shareExportCmd struct {
 }
 
 func (shareExportCmd) examples() []example {
-	return []example{{"Let clients mount a share:", "pmsapp share export images --client 192.168.1.0/24 --squash none"}}
+	return []example{{line: "pmsapp share export images --client 192.168.1.0/24 --squash none"}}
 }
 
 // Help implements kong.HelpProvider.

@@ -14,7 +14,7 @@ type shareLocksCmd struct {
 }
 
 func (shareLocksCmd) examples() []example {
-	return []example{{"See who has locked which file:", "pmsapp share locks images"}}
+	return []example{{line: "pmsapp share locks images"}}
 }
 
 // Help implements kong.HelpProvider.

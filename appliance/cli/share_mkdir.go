@@ -10,7 +10,7 @@ type shareMkdirCmd struct {
 }
 
 func (shareMkdirCmd) examples() []example {
-	return []example{{"Make a home folder:", "pmsapp share mkdir office anna --owner 1000:100"}}
+	return []example{{line: "pmsapp share mkdir office anna --owner 1000:100"}}
 }
 
 func (cmd shareMkdirCmd) Run(e *env) error {

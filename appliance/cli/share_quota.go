@@ -17,8 +17,8 @@ type shareQuotaCmd struct {
 
 func (shareQuotaCmd) examples() []example {
 	return []example{
-		{"Limit each user of a share:", "pmsapp share quota office 20G"},
-		{"Give one user another limit:", "pmsapp share quota office 50G --user 1000"},
+		{line: "pmsapp share quota office 20G"},
+		{line: "pmsapp share quota office 50G --user 1000"},
 	}
 }
 

@@ -12,17 +12,7 @@ type shareResetClockCmd struct {
 }
 
 func (shareResetClockCmd) examples() []example {
-	return []example{
-		{"Bring a share back to the present, after the clocks were ahead:", "pmsapp share reset-clock office"},
-	}
-}
-
-// Help implements kong.HelpProvider.
-func (shareResetClockCmd) Help() string {
-	return "Files are dated in the future if most nodes' clocks are ahead, or if the only usable clock is ahead. " +
-		"A clock that shows a year before 2026 counts as never set, and is ignored. So a storage node has the " +
-		"only usable clock if the only other node is a witness whose clock was never set. After a node starts, " +
-		"its own clock is the only usable one until another node has answered."
+	return []example{{line: "pmsapp share reset-clock office"}}
 }
 
 func (cmd shareResetClockCmd) Run(e *env, c *api.Client) error {

@@ -23,8 +23,8 @@ type shareSetCmd struct {
 
 func (shareSetCmd) examples() []example {
 	return []example{
-		{"Change who may write to the top folder of a share:", "pmsapp share set images --owner 1000:100 --mode 2775"},
-		{"Move a share to another class:", "pmsapp share set images --class ssd"},
+		{line: "pmsapp share set images --owner 1000:100 --mode 2775"},
+		{line: "pmsapp share set images --class ssd"},
 	}
 }
 

@@ -12,16 +12,13 @@ type shareUncertainFilesCmd struct {
 }
 
 func (shareUncertainFilesCmd) examples() []example {
-	return []example{{"See which files give I/O errors after volume force:", "pmsapp share uncertain-files office"}}
+	return []example{{line: "pmsapp share uncertain-files office"}}
 }
 
 // Help implements kong.HelpProvider.
 func (shareUncertainFilesCmd) Help() string {
 	return "When a share is forced, its list of files may be older or newer than its replica. A file is uncertain " +
-		"unless the replica's pool proves that it once had this content. That hits files whose size, blocks, owner " +
-		"or mode have changed in between. After a restored catalog or a forced quorum it also hits files that were " +
-		"being written at a crash. It hits all files if the replica was being resynced, or was last used by a " +
-		"release before 0.4.0.\n\n" +
+		"unless the replica's pool proves that it once had this content.\n\n" +
 		"While any file is uncertain, the share keeps the data that belongs to no file, so pool extract " +
 		"--former-tree may still find a newer version."
 }

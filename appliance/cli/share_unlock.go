@@ -16,9 +16,7 @@ type shareUnlockCmd struct {
 }
 
 func (shareUnlockCmd) examples() []example {
-	return []example{
-		{"Free the locks of a host that is gone for good:", "pmsapp share unlock images --client 192.168.1.21 --yes"},
-	}
+	return []example{{line: "pmsapp share unlock images --client 192.168.1.21 --yes"}}
 }
 
 func (cmd shareUnlockCmd) Run(e *env) error {

@@ -23,7 +23,7 @@ type siteCmds struct {
 type siteExportCmd struct{}
 
 func (siteExportCmd) examples() []example {
-	return []example{{"Print the file of this site:", "pmsapp site export"}}
+	return []example{{line: "pmsapp site export"}}
 }
 
 func (siteExportCmd) Run(e *env) error {
@@ -74,7 +74,7 @@ type siteDiffCmd struct {
 }
 
 func (siteDiffCmd) examples() []example {
-	return []example{{"Compare the cluster with a file:", "pmsapp site diff site.yaml"}}
+	return []example{{line: "pmsapp site diff site.yaml"}}
 }
 
 // Help implements kong.HelpProvider.
@@ -137,7 +137,7 @@ type siteApplyCmd struct {
 }
 
 func (siteApplyCmd) examples() []example {
-	return []example{{"Give the cluster what a file describes:", "pmsapp site apply site.yaml"}}
+	return []example{{line: "pmsapp site apply site.yaml"}}
 }
 
 // Help implements kong.HelpProvider.

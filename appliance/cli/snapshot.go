@@ -68,22 +68,17 @@ type snapshotCreateCmd struct {
 
 func (snapshotCreateCmd) examples() []example {
 	return []example{
-		{"Keep the state of a volume:", "pmsapp snapshot create vm1 --name before-upgrade"},
-		{"Keep several volumes at the same instant:", "pmsapp snapshot create db log --expire 7d"},
+		{line: "pmsapp snapshot create vm1 --name before-upgrade"},
+		{line: "pmsapp snapshot create db log --expire 7d"},
 	}
 }
 
 // Help implements kong.HelpProvider.
 func (snapshotCreateCmd) Help() string {
-	return "A pool with less than 5 % free deletes the snapshots of schedules, and those made with --scheduled. " +
-		"It begins with the volume whose snapshots take the most space. The newest snapshots, and those of other " +
-		"volumes, stay if together they take less than 5 % of the pool. Writes then fail instead.\n\n" +
-		"A snapshot also stays while it is being exported, cloned or backed up. It stays for 15 minutes after it " +
-		"was read, or after the preview of a rollback to it with --discard-current. A snapshot that was made for " +
-		"a running backup is deleted only when writes are waiting for space. The warning unusual-rewrite holds " +
-		"the last ones from before the rewrite, except those made with --expire.\n\n" +
-		"If the date of --lock-until passes during an outage or a clock jump, the lock lasts one more hour. " +
-		"Taking a snapshot of a share needs about 30 bytes of the share's free space for each file."
+	return "A full pool deletes the snapshots of schedules, and those made with --scheduled. The newest snapshots, " +
+		"and those of other volumes, stay if together they take less than 5 % of the pool.\n\n" +
+		"A snapshot also stays while it is being exported, cloned or backed up. The warning unusual-rewrite holds " +
+		"the last ones from before the rewrite, except those made with --expire."
 }
 
 func (cmd snapshotCreateCmd) Run(e *env) error {
@@ -127,7 +122,7 @@ type snapshotListCmd struct {
 }
 
 func (snapshotListCmd) examples() []example {
-	return []example{{"List snapshots:", "pmsapp snapshot list vm1"}}
+	return []example{{line: "pmsapp snapshot list vm1"}}
 }
 
 func (cmd snapshotListCmd) Run(e *env, c *api.Client) error {
@@ -194,17 +189,12 @@ type snapshotShowCmd struct {
 }
 
 func (snapshotShowCmd) examples() []example {
-	return []example{
-		{"See which nodes have the whole snapshot, and how much space it takes:",
-			"pmsapp snapshot show vm1 before-upgrade"},
-	}
+	return []example{{line: "pmsapp snapshot show vm1 before-upgrade"}}
 }
 
 // Help implements kong.HelpProvider.
 func (snapshotShowCmd) Help() string {
-	return "Despite a schedule's --freeze, a snapshot is merely crash-consistent if the guest's host is off, or " +
-		"if the snapshot takes more than 5 seconds. Snapshots that you take in Proxmox always count as " +
-		"crash-consistent."
+	return "Snapshots that you take in Proxmox always count as crash-consistent."
 }
 
 func (cmd snapshotShowCmd) Run(e *env, c *api.Client) error {
@@ -269,7 +259,7 @@ type snapshotSetCmd struct {
 }
 
 func (snapshotSetCmd) examples() []example {
-	return []example{{"Keep a snapshot for 30 more days:", "pmsapp snapshot set vm1 before-upgrade --expire 30d"}}
+	return []example{{line: "pmsapp snapshot set vm1 before-upgrade --expire 30d"}}
 }
 
 // Help implements kong.HelpProvider.
@@ -304,18 +294,14 @@ type snapshotDeleteCmd struct {
 }
 
 func (snapshotDeleteCmd) examples() []example {
-	return []example{{"Delete a snapshot:", "pmsapp snapshot delete vm1 before-upgrade"}}
+	return []example{{line: "pmsapp snapshot delete vm1 before-upgrade"}}
 }
 
 // Help implements kong.HelpProvider.
 func (snapshotDeleteCmd) Help() string {
-	return "Up to 1 GiB of deleted snapshots stays allocated for reuse. It becomes free when no snapshot has " +
-		"been made for two hours, or when the pool is 75 % full. In a pool on a whole disk, deleting a snapshot " +
-		"other than the oldest might free little until some other space is free.\n\n" +
-		"When a guest deletes data that a snapshot holds, the data is moved to that snapshot. While guests are " +
-		"busy, a share moves only a few MiB each second. Moving needs a little space, so it stops shortly before " +
-		"a pool is 95 % full. Deleted files of a share then keep their space until you free some other space. " +
-		"Discards of partial chunks, or of data that a clone shares, stop when the pool is 90 % full."
+	return "Up to 1 GiB of deleted snapshots stays allocated for reuse. It becomes free when no snapshot has been " +
+		"made for two hours, or when the pool is 75 % full. In a pool on a whole disk, deleting a snapshot other " +
+		"than the oldest might free little until some other space is free."
 }
 
 func (cmd snapshotDeleteCmd) Run(e *env, c *api.Client) error {

@@ -13,7 +13,7 @@ type snapshotDiffCmd struct {
 }
 
 func (snapshotDiffCmd) examples() []example {
-	return []example{{"See what changed between two snapshots:", "pmsapp snapshot diff vm1 monday tuesday"}}
+	return []example{{line: "pmsapp snapshot diff vm1 monday tuesday"}}
 }
 
 func (cmd snapshotDiffCmd) Run(e *env, c *api.Client) error {

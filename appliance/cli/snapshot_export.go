@@ -17,13 +17,7 @@ type snapshotExportCmd struct {
 }
 
 func (snapshotExportCmd) examples() []example {
-	return []example{{"Let a host read a snapshot:", "pmsapp snapshot export vm1 before-upgrade --host backup"}}
-}
-
-// Help implements kong.HelpProvider.
-func (snapshotExportCmd) Help() string {
-	return "At most 256 snapshots can be exported. At that limit, a new export replaces the oldest unused one " +
-		"that a plugin has made."
+	return []example{{line: "pmsapp snapshot export vm1 before-upgrade --host backup"}}
 }
 
 func (cmd snapshotExportCmd) Run(e *env, c *api.Client) error {

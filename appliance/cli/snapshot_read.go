@@ -28,7 +28,7 @@ type snapshotReadCmd struct {
 }
 
 func (snapshotReadCmd) examples() []example {
-	return []example{{"Copy a snapshot to a file:", "pmsapp snapshot read vm1 before-upgrade > vm1.img"}}
+	return []example{{line: "pmsapp snapshot read vm1 before-upgrade > vm1.img"}}
 }
 
 // Help implements kong.HelpProvider.

@@ -24,27 +24,19 @@ type snapshotRestoreCmd struct {
 
 func (snapshotRestoreCmd) examples() []example {
 	return []example{
-		{"Roll back a volume to a snapshot:", "pmsapp snapshot rollback vm1 before-upgrade"},
-		{"Restore files of a share:", "pmsapp snapshot restore office monday --path projects/plan.odt"},
+		{line: "pmsapp snapshot rollback vm1 before-upgrade"},
+		{line: "pmsapp snapshot restore office monday --path projects/plan.odt"},
 	}
 }
 
 // Help implements kong.HelpProvider.
 func (snapshotRestoreCmd) Help() string {
 	return "If other volumes fill the pool during a rollback, the rollback waits, and pmsapp status says what to " +
-		"delete. A Proxmox disk that was enlarged after the snapshot stays enlarged after a rollback. Proxmox " +
-		"shows that size once you run qm disk rescan.\n\n" +
-		"A rollback with --discard-current can still need more space or another disk in five cases. First, a " +
-		"newer snapshot that is locked or cloned keeps the data that was written before it. Second, if data was " +
-		"deleted and other volumes have filled the pool since, about 1 % of the deleted size has to be free. " +
-		"Third, if data in a pool on a whole disk was deleted in small pieces and in random order, the rollback " +
-		"can need space for a second copy of it. Fourth, a replica can lack the snapshot while its pool is too " +
-		"full to receive it. Fifth, the pool needs 1 MiB for a new log, although a pool on a whole disk normally " +
-		"keeps 4 MiB back for that.\n\n" +
+		"delete. A Proxmox disk that was enlarged after the snapshot stays enlarged after a rollback. Proxmox shows " +
+		"that size once you run qm disk rescan.\n\n" +
 		"A restore of files changes nothing if a client has locked one of the files, or if there is too little " +
-		"space. The share needs at least enough space for the largest file, which is copied before it replaces " +
-		"the current one. Unreadable files, and files that clients change during the restore, are skipped and " +
-		"named. The restore goes on if you interrupt the command, and after a failover."
+		"space. The share needs at least enough space for the largest file, which is copied before it replaces the " +
+		"current one. Unreadable files, and files that clients change during the restore, are skipped and named."
 }
 
 func (cmd snapshotRestoreCmd) Run(e *env) error {

@@ -8,7 +8,7 @@ type snapshotUnexportCmd struct {
 }
 
 func (snapshotUnexportCmd) examples() []example {
-	return []example{{"Take a snapshot away from hosts again:", "pmsapp snapshot unexport vm1 before-upgrade"}}
+	return []example{{line: "pmsapp snapshot unexport vm1 before-upgrade"}}
 }
 
 // Help implements kong.HelpProvider.

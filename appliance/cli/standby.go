@@ -27,7 +27,7 @@ type standbyCmds struct {
 type standbyShowCmd struct{}
 
 func (standbyShowCmd) examples() []example {
-	return []example{{"List the recovery points:", "pmsapp standby show"}}
+	return []example{{line: "pmsapp standby show"}}
 }
 
 func (standbyShowCmd) Run(e *env, c *api.Client) error {
@@ -194,7 +194,7 @@ func showStandbyStatus(w io.Writer, s *api.Standby) {
 type standbyConfirmCmd struct{}
 
 func (standbyConfirmCmd) examples() []example {
-	return []example{{"Export the paired volumes again after a restore of the catalog:", "pmsapp standby confirm"}}
+	return []example{{line: "pmsapp standby confirm"}}
 }
 
 func (cmd standbyConfirmCmd) Run(e *env) error {
@@ -215,9 +215,7 @@ type standbyDeleteCmd struct {
 }
 
 func (standbyDeleteCmd) examples() []example {
-	return []example{
-		{"Delete a recovery point that no rule deletes:", "pmsapp standby delete before-failback-2026-12-21T08:00:00Z"},
-	}
+	return []example{{line: "pmsapp standby delete before-failback-2026-12-21T08:00:00Z"}}
 }
 
 func (cmd standbyDeleteCmd) Run(e *env) error {
@@ -236,7 +234,7 @@ func (cmd standbyDeleteCmd) Run(e *env) error {
 type standbyRemoveCmd struct{}
 
 func (standbyRemoveCmd) examples() []example {
-	return []example{{"End the pair:", "pmsapp standby remove"}}
+	return []example{{line: "pmsapp standby remove"}}
 }
 
 func (cmd standbyRemoveCmd) Run(e *env, c *api.Client) error {

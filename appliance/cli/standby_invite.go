@@ -17,7 +17,7 @@ type standbyInviteCmd struct {
 }
 
 func (standbyInviteCmd) examples() []example {
-	return []example{{"Invite another site to become the standby of this one:", "pmsapp standby invite --every 15m"}}
+	return []example{{line: "pmsapp standby invite --every 15m"}}
 }
 
 func (cmd standbyInviteCmd) Run(e *env) error {

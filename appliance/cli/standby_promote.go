@@ -34,25 +34,19 @@ func (standbyPromoteCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (standbyPromoteCmd) Help() string {
-	return "If a forced quorum at the standby interrupts a planned move, make sure that the former primary " +
-		"serves no volumes. Then run this command with --force. If the site's role is \"unconfirmed\" " +
-		"afterwards, also run pmsapp standby confirm.\n\n" +
+	return "If a forced quorum at the standby interrupts a planned move, make sure that the former primary serves no " +
+		"volumes. Then run this command with --force. If the site's role is \"unconfirmed\" afterwards, also run " +
+		"pmsapp standby confirm.\n\n" +
 		"--rollback suspends the volumes that exist only in later points. Volumes that were created since the " +
 		"failover stay. --drop-newer deletes the later points only if the rollback then fits, and its data is " +
-		"readable. It does not delete clones, points whose names begin with \"before-\", or a pinned point with " +
-		"the only copy of a deleted volume. If the point before-rollback-DATE takes the space that you need, run " +
-		"--rollback alone, delete that point, and then promote with --drop-newer.\n\n" +
-		"A promotion applies the other site's revocations here, and adds its new mappings, its new rules, and " +
-		"its exports of volumes that have none here. A host that has different initiators here gets no new " +
-		"mapping. Wider access to an existing export or rule needs --widen-access, and so does access that this " +
-		"site has revoked since the failover. CHAP is never dropped.\n\n" +
-		"A volume that the other site has deleted goes to the trash, and does not expire there. After a " +
-		"failover, such a volume stays suspended. A host or an address group that this site's own volumes use is " +
-		"not changed. These volumes join the pair only if pmsapp standby invite --volumes names them, or with a " +
-		"new standby.\n\n" +
-		"In a failback, the promotion is refused for two minutes after a host has tried to use a suspended " +
-		"export, because a guest that still hangs there would write old data. NFS clients do not delay the " +
-		"promotion, because their mounts become stale."
+		"readable. It does not delete clones, points whose names begin with \"before-\", or a pinned point with the " +
+		"only copy of a deleted volume.\n\n" +
+		"A promotion applies the other site's revocations here, and adds its new mappings, its new rules, and its " +
+		"exports of volumes that have none here. Wider access to an existing export or rule needs --widen-access, " +
+		"and so does access that this site has revoked since the failover. CHAP is never dropped.\n\n" +
+		"A volume that the other site has deleted goes to the trash, and does not expire there. After a failover, " +
+		"such a volume stays suspended. A host or an address group that this site's own volumes use is not changed. " +
+		"These volumes join the pair only if pmsapp standby invite --volumes names them, or with a new standby."
 }
 
 func (cmd standbyPromoteCmd) Run(e *env) error {

@@ -17,7 +17,7 @@ type standbySetCmd struct {
 
 func (standbySetCmd) examples() []example {
 	return []example{
-		{"Keep the points of more days:", "pmsapp standby set --keep-daily 30"},
+		{line: "pmsapp standby set --keep-daily 30"},
 		{"Keep fewer points, and free their space at once:", "pmsapp standby set --keep-weekly 2 --prune"},
 	}
 }
@@ -25,8 +25,7 @@ func (standbySetCmd) examples() []example {
 // Help implements kong.HelpProvider.
 func (standbySetCmd) Help() string {
 	return "The last point before a volume was deleted or forced is pinned, and so is the last point before a " +
-		"failback or a rollback. In a planned move, and in the first copy of a failback, the copying goes on " +
-		"until only 6 % of a pool is free."
+		"failback or a rollback."
 }
 
 func (cmd standbySetCmd) Run(e *env, c *api.Client) error {

@@ -17,18 +17,18 @@ type statusCmd struct {
 
 func (statusCmd) examples() []example {
 	return []example{
-		{"See whether anything needs attention:", "pmsapp status"},
-		{"Test the cluster's health in a script:", "pmsapp status --check"},
+		{line: "pmsapp status"},
+		{line: "pmsapp status --check"},
 	}
 }
 
 // Help implements kong.HelpProvider.
 func (statusCmd) Help() string {
-	return "The command names hosts whose only session or NFS mount is at a node's own address, because a " +
-		"failover does not help them. It sees only the sessions that exist now, and the mounts that were used " +
-		"since the leader started. A mount that ended without umount can be listed for up to a day.\n\n" +
-		"The warning guest-backup-missing has one of these reasons: overlay (an unfinished live restore), " +
-		"scratch, unscheduled, paused, no-config, stale-config or split (disks in different repositories)."
+	return "The command names hosts whose only session or NFS mount is at a node's own address, because a failover " +
+		"does not help them. It sees only the sessions that exist now, and the mounts that were used since the " +
+		"leader started.\n\n" +
+		"The warning guest-backup-missing has one of these reasons: overlay (an unfinished live restore), scratch, " +
+		"unscheduled, paused, no-config, stale-config or split (disks in different repositories)."
 }
 
 func (cmd statusCmd) Run(e *env, c *api.Client) error {

@@ -14,7 +14,7 @@ type supportCmd struct {
 }
 
 func (supportCmd) examples() []example {
-	return []example{{"Create a support bundle:", "pmsapp support"}}
+	return []example{{line: "pmsapp support"}}
 }
 
 func (cmd supportCmd) Run(e *env) error {

@@ -24,7 +24,7 @@ type taskCmds struct {
 type taskListCmd struct{}
 
 func (taskListCmd) examples() []example {
-	return []example{{"See all long-running tasks: resyncs, backups, replacements:", "pmsapp task list"}}
+	return []example{{line: "pmsapp task list"}}
 }
 
 func (taskListCmd) Run(e *env, c *api.Client) error {
@@ -43,7 +43,7 @@ type taskArg struct {
 type taskShowCmd struct{ taskArg }
 
 func (taskShowCmd) examples() []example {
-	return []example{{"See how a task has ended:", "pmsapp task show scrub-17"}}
+	return []example{{line: "pmsapp task show scrub-17"}}
 }
 
 func (cmd taskShowCmd) Run(e *env, c *api.Client) error {
@@ -61,7 +61,7 @@ type taskWaitCmd struct {
 }
 
 func (taskWaitCmd) examples() []example {
-	return []example{{"Go on with a script only when a task is done:", "pmsapp task wait replace-18"}}
+	return []example{{line: "pmsapp task wait replace-18"}}
 }
 
 // Help implements kong.HelpProvider.
@@ -98,7 +98,7 @@ func (cmd taskWaitCmd) Run(e *env) error {
 type taskCancelCmd struct{ taskArg }
 
 func (taskCancelCmd) examples() []example {
-	return []example{{"Stop a task:", "pmsapp task cancel scrub-17"}}
+	return []example{{line: "pmsapp task cancel scrub-17"}}
 }
 
 func (cmd taskCancelCmd) Run(e *env) error {

@@ -20,7 +20,7 @@ type tokenCmds struct {
 type tokenListCmd struct{}
 
 func (tokenListCmd) examples() []example {
-	return []example{{"List the tokens:", "pmsapp token list"}}
+	return []example{{line: "pmsapp token list"}}
 }
 
 func (tokenListCmd) Run(e *env, c *api.Client) error {
@@ -56,14 +56,12 @@ type tokenAddCmd struct {
 }
 
 func (tokenAddCmd) examples() []example {
-	return []example{{"Let a program in:", "pmsapp token add prometheus --role read-only --out FILE"}}
+	return []example{{line: "pmsapp token add prometheus --role read-only --out FILE"}}
 }
 
 // Help implements kong.HelpProvider.
 func (tokenAddCmd) Help() string {
-	return "pmsapp status warns 14 days before a token expires, if it was used in the last five weeks. For a " +
-		"token with a short lifetime, both of these periods are shorter. Tokens, like the logins of users, " +
-		"expire according to the clocks of a majority of the nodes."
+	return "pmsapp status warns 14 days before a token expires, if it was used in the last five weeks."
 }
 
 func (cmd tokenAddCmd) Run(e *env, c *api.Client) error {
@@ -87,7 +85,7 @@ type tokenRemoveCmd struct {
 }
 
 func (tokenRemoveCmd) examples() []example {
-	return []example{{"Revoke a token:", "pmsapp token remove prometheus"}}
+	return []example{{line: "pmsapp token remove prometheus"}}
 }
 
 func (cmd tokenRemoveCmd) Run(e *env, c *api.Client) error {

@@ -25,20 +25,19 @@ type tokenSetCmd struct {
 
 func (tokenSetCmd) examples() []example {
 	return []example{
-		{"Limit the volumes of a plugin:", "pmsapp token set proxmox --quota 2T"},
+		{line: "pmsapp token set proxmox --quota 2T"},
 		{"Renew a token for a year:", "pmsapp token set proxmox --days 365"},
 	}
 }
 
 // Help implements kong.HelpProvider.
 func (tokenSetCmd) Help() string {
-	return "The quota counts all volumes with the token's prefix, whoever has created them. Snapshots and the " +
-		"trash do not count. A plugin can neither exceed the limit of over-subscription nor delete scheduled " +
-		"snapshots. When a plugin locks snapshots, their volumes and the locked volumes in the trash must " +
-		"together fit into the quota.\n\n" +
-		"A plugin can map volumes to hosts whose names begin with its prefix, and to the hosts in its token's " +
-		"list. While that list is empty, it can also use hosts that no other owner uses. The plugins for Proxmox " +
-		"and Kubernetes map nothing, because each of their volumes has its own target."
+	return "The quota counts all volumes with the token's prefix, whoever has created them. Snapshots and the trash " +
+		"do not count. A plugin can neither exceed the limit of over-subscription nor delete scheduled snapshots. " +
+		"When a plugin locks snapshots, their volumes and the locked volumes in the trash must together fit into the " +
+		"quota.\n\n" +
+		"A plugin can map volumes to hosts whose names begin with its prefix, and to the hosts in its token's list. " +
+		"While that list is empty, it can also use hosts that no other owner uses."
 }
 
 func (cmd tokenSetCmd) Run(e *env) error {

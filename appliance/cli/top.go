@@ -20,7 +20,7 @@ type topCmd struct {
 }
 
 func (topCmd) examples() []example {
-	return []example{{"See how fast hosts read and write:", "pmsapp top"}}
+	return []example{{line: "pmsapp top"}}
 }
 
 // Run prints the I/O rates of all volumes at the interval of --every. While the cluster has no leader, Run waits for

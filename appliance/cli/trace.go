@@ -17,14 +17,14 @@ type traceCmd struct {
 }
 
 func (traceCmd) examples() []example {
-	return []example{{"Break down the latency of a slow volume:", "pmsapp trace vm1"}}
+	return []example{{line: "pmsapp trace vm1"}}
 }
 
 // Help implements kong.HelpProvider.
 func (traceCmd) Help() string {
-	return "The column WAITED FOR shows each step's part of the time of all requests. BY THE SLOWEST 1 % shows " +
-		"the same for only the slowest requests. For a share, only the I/O on its volume is timed. A volume can " +
-		"have only one trace at a time. These are the steps, and what makes them slow:\n\n" +
+	return "The column WAITED FOR shows each step's part of the time of all requests. BY THE SLOWEST 1 % shows the " +
+		"same for only the slowest requests. For a share, only the I/O on its volume is timed. These are the steps, " +
+		"and what makes them slow:\n\n" +
 		"\"data from the host\": The host's network is slow, or very many writes are waiting.\n\n" +
 		"\"checks, reservations\": Hosts take disks from each other.\n\n" +
 		"\"earlier requests\": Several requests need the same blocks.\n\n" +
@@ -34,9 +34,8 @@ func (traceCmd) Help() string {
 		"which.\n\n" +
 		"\"confirmation by NODE\": The network between the nodes is slow.\n\n" +
 		"\"answer to the host\": The host reads its answers slowly.\n\n" +
-		"If a guest measures a much higher latency than the trace shows, the time is lost in the guest's host, " +
-		"or between that host and pmsApp. On a busy link between two nodes, volumes get equal parts of the " +
-		"bandwidth, and a resync gets a quarter. Small requests go ahead of large writes."
+		"If a guest measures a much higher latency than the trace shows, the time is lost in the guest's host, or " +
+		"between that host and pmsApp."
 }
 
 func (cmd traceCmd) Run(e *env) error {

@@ -24,7 +24,7 @@ type tuneCmd struct {
 type tuneShowCmd struct{}
 
 func (tuneShowCmd) examples() []example {
-	return []example{{"See the timeouts:", "pmsapp tune show"}}
+	return []example{{line: "pmsapp tune show"}}
 }
 
 func (tuneShowCmd) Run(e *env, c *api.Client) error {
@@ -47,7 +47,7 @@ type tuneSetCmd struct {
 }
 
 func (tuneSetCmd) examples() []example {
-	return []example{{"Change a timeout:", "pmsapp tune set hosts.noop_interval=10s"}}
+	return []example{{line: "pmsapp tune set hosts.noop_interval=10s"}}
 }
 
 func (cmd tuneSetCmd) Run(e *env) error {
@@ -95,7 +95,7 @@ type tuneResetCmd struct {
 }
 
 func (tuneResetCmd) examples() []example {
-	return []example{{"Let the timeouts in the configuration files count again:", "pmsapp tune reset --all"}}
+	return []example{{line: "pmsapp tune reset --all"}}
 }
 
 func (cmd tuneResetCmd) Run(e *env) error {
@@ -114,14 +114,13 @@ type tuneProfileCmd struct {
 }
 
 func (tuneProfileCmd) examples() []example {
-	return []example{{"Fit the timeouts to your hosts:", "pmsapp tune profile proxmox"}}
+	return []example{{line: "pmsapp tune profile proxmox"}}
 }
 
 // Help implements kong.HelpProvider.
 func (tuneProfileCmd) Help() string {
 	return "With the profile lan, a node counts as failed when it has been silent for 1.5 s, so a stall of that " +
-		"length causes a failover. The profile cannot shorten elections, the probes of links, or the 3 s that " +
-		"QEMU waits between two attempts to reconnect."
+		"length causes a failover."
 }
 
 func (cmd tuneProfileCmd) Run(e *env) error {

@@ -14,7 +14,7 @@ type tuneForecastCmd struct {
 }
 
 func (tuneForecastCmd) examples() []example {
-	return []example{{"See the longest I/O pause of a failover:", "pmsapp tune forecast"}}
+	return []example{{line: "pmsapp tune forecast"}}
 }
 
 func (cmd tuneForecastCmd) Run(e *env, c *api.Client) error {

@@ -22,7 +22,7 @@ type unlockCmd struct {
 }
 
 func (unlockCmd) examples() []example {
-	return []example{{"Unlock a node that has started without the others:", "pmsapp unlock"}}
+	return []example{{line: "pmsapp unlock"}}
 }
 
 // Help implements kong.HelpProvider.

@@ -19,7 +19,7 @@ type upsCmds struct {
 type upsListCmd struct{}
 
 func (upsListCmd) examples() []example {
-	return []example{{"See which UPS each node follows:", "pmsapp ups list"}}
+	return []example{{line: "pmsapp ups list"}}
 }
 
 func (upsListCmd) Run(e *env) error {
@@ -37,7 +37,7 @@ type upsSetCmd struct {
 
 func (upsSetCmd) examples() []example {
 	return []example{
-		{"Let all nodes follow a UPS:", "pmsapp ups set ups@10.0.0.5 --user pmsapp"},
+		{line: "pmsapp ups set ups@10.0.0.5 --user pmsapp"},
 		{"Give the witness in another room its own UPS:", "pmsapp ups set small@10.0.0.6 --node witness --feeds node"},
 	}
 }
@@ -75,13 +75,13 @@ type upsRemovalFlags struct {
 type upsRemoveCmd struct{ upsRemovalFlags }
 
 func (upsRemoveCmd) examples() []example {
-	return []example{{"Let a node follow no UPS:", "pmsapp ups remove --node witness"}}
+	return []example{{line: "pmsapp ups remove --node witness"}}
 }
 
 type upsResetCmd struct{ upsRemovalFlags }
 
 func (upsResetCmd) examples() []example {
-	return []example{{"Follow [ups] in pmsapp.toml again:", "pmsapp ups reset"}}
+	return []example{{line: "pmsapp ups reset"}}
 }
 
 func (cmd upsRemoveCmd) Run(e *env) error { return cmd.remove(e, api.RemoveUPSQuery{Node: cmd.Node}) }

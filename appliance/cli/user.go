@@ -22,7 +22,7 @@ type userCmds struct {
 type userListCmd struct{}
 
 func (userListCmd) examples() []example {
-	return []example{{"List the users:", "pmsapp user list"}}
+	return []example{{line: "pmsapp user list"}}
 }
 
 func (userListCmd) Run(e *env, c *api.Client) error {
@@ -60,7 +60,7 @@ type userAddCmd struct {
 }
 
 func (userAddCmd) examples() []example {
-	return []example{{"Let a person log in to the web interface:", "pmsapp user add anna --role operator"}}
+	return []example{{line: "pmsapp user add anna --role operator"}}
 }
 
 func (cmd userAddCmd) Run(e *env) error {
@@ -87,8 +87,8 @@ type userPasswordCmd struct {
 
 func (userPasswordCmd) examples() []example {
 	return []example{
-		{"Give a person a new password:", "pmsapp user password anna"},
-		{"Change your own password:", "pmsapp user password anna --own"},
+		{line: "pmsapp user password anna"},
+		{line: "pmsapp user password anna --own"},
 	}
 }
 

@@ -16,7 +16,7 @@ type userRemoveCmd struct {
 }
 
 func (userRemoveCmd) examples() []example {
-	return []example{{"Remove a user:", "pmsapp user remove anna"}}
+	return []example{{line: "pmsapp user remove anna"}}
 }
 
 func (cmd userRemoveCmd) Run(e *env, c *api.Client) error {

@@ -13,15 +13,14 @@ type userRulesCmd struct {
 }
 
 func (userRulesCmd) examples() []example {
-	return []example{{"Choose who may purge volumes:", "pmsapp user rules --permanent-delete admins"}}
+	return []example{{line: "pmsapp user rules --permanent-delete admins"}}
 }
 
 // Help implements kong.HelpProvider.
 func (userRulesCmd) Help() string {
 	return "A lock by an operator or a plugin is refused if the pool is almost full, or if it could block a " +
-		"rollback, as after the warning unusual-rewrite. The number of snapshots is limited, and operators and " +
-		"plugins cannot use up that limit. They must leave its last tenth free, and as many snapshots as " +
-		"schedules and backups need. Nor can they bring a volume into schedules that would then exceed it."
+		"rollback, as after the warning unusual-rewrite. Operators and plugins must also leave a tenth of the limit " +
+		"of snapshots free, and as many as schedules and backups need."
 }
 
 func (cmd userRulesCmd) Run(e *env, c *api.Client) error {

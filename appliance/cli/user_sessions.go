@@ -13,7 +13,7 @@ type userSessionsCmd struct {
 }
 
 func (userSessionsCmd) examples() []example {
-	return []example{{"See where somebody is logged in:", "pmsapp user sessions anna"}}
+	return []example{{line: "pmsapp user sessions anna"}}
 }
 
 func (cmd userSessionsCmd) Run(e *env, c *api.Client) error {

@@ -14,7 +14,7 @@ type userSetCmd struct {
 }
 
 func (userSetCmd) examples() []example {
-	return []example{{"Give a person another role:", "pmsapp user set anna --role operator"}}
+	return []example{{line: "pmsapp user set anna --role operator"}}
 }
 
 // Help implements kong.HelpProvider.

@@ -22,7 +22,7 @@ type virtualAddressCmds struct {
 type virtualAddressShowCmd struct{}
 
 func (virtualAddressShowCmd) examples() []example {
-	return []example{{"See which hosts still use the former address:", "pmsapp virtual-address show"}}
+	return []example{{line: "pmsapp virtual-address show"}}
 }
 
 func (virtualAddressShowCmd) Run(e *env) error {
@@ -35,7 +35,7 @@ type virtualAddressSetCmd struct {
 }
 
 func (virtualAddressSetCmd) examples() []example {
-	return []example{{"Begin to change the virtual address:", "pmsapp virtual-address set 192.168.1.20"}}
+	return []example{{line: "pmsapp virtual-address set 192.168.1.20"}}
 }
 
 // Help implements kong.HelpProvider.
@@ -59,19 +59,19 @@ type dropAddressFlags struct {
 type virtualAddressFinishCmd struct{ dropAddressFlags }
 
 func (virtualAddressFinishCmd) examples() []example {
-	return []example{{"Drop the former address:", "pmsapp virtual-address finish"}}
+	return []example{{line: "pmsapp virtual-address finish"}}
 }
 
 type virtualAddressCancelCmd struct{ dropAddressFlags }
 
 func (virtualAddressCancelCmd) examples() []example {
-	return []example{{"Take back a mistyped address:", "pmsapp virtual-address cancel"}}
+	return []example{{line: "pmsapp virtual-address cancel"}}
 }
 
 type virtualAddressResetCmd struct{ dropAddressFlags }
 
 func (virtualAddressResetCmd) examples() []example {
-	return []example{{"Follow [virtual] in pmsapp.toml again:", "pmsapp virtual-address reset"}}
+	return []example{{line: "pmsapp virtual-address reset"}}
 }
 
 func (cmd virtualAddressFinishCmd) Run(e *env) error {

@@ -41,8 +41,8 @@ type volumeListCmd struct {
 
 func (volumeListCmd) examples() []example {
 	return []example{
-		{"List the volumes, and how much space each one uses:", "pmsapp volume list"},
-		{"See what can be restored, and for how long:", "pmsapp volume list --trash"},
+		{line: "pmsapp volume list"},
+		{line: "pmsapp volume list --trash"},
 	}
 }
 
@@ -137,16 +137,13 @@ type volumeShowCmd struct {
 }
 
 func (volumeShowCmd) examples() []example {
-	return []example{{"See where the replicas of a volume are, and how far a resync is:", "pmsapp volume show vm1"}}
+	return []example{{line: "pmsapp volume show vm1"}}
 }
 
 // Help implements kong.HelpProvider.
 func (volumeShowCmd) Help() string {
 	return "If the volume has a SCSI reservation, the output names its holder, and each registered key with its " +
-		"paths. A path on which the reservation refuses a host's writes does not count for pmsapp status and for " +
-		"planned moves, unless the host is fenced or passive. Updates and pmsapp node restart wait until the " +
-		"host has registered its key on that path. Other planned moves only warn. A host with a read-only map " +
-		"can release a reservation and unregister its key, but cannot register, reserve or preempt."
+		"paths."
 }
 
 func (cmd volumeShowCmd) Run(e *env, c *api.Client) error {

@@ -20,7 +20,7 @@ type volumeAdoptCmd struct {
 }
 
 func (volumeAdoptCmd) examples() []example {
-	return []example{{"Import a volume that is newer than the backup:", "pmsapp volume adopt ID --name vm1"}}
+	return []example{{line: "pmsapp volume adopt ID --name vm1"}}
 }
 
 // Validate points to the command that imports disk images. It runs before the check for missing flags.

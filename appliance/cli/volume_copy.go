@@ -9,7 +9,7 @@ type volumeCopyCmd struct {
 }
 
 func (volumeCopyCmd) examples() []example {
-	return []example{{"Copy a volume as it is now:", "pmsapp volume copy vm1 vm2"}}
+	return []example{{line: "pmsapp volume copy vm1 vm2"}}
 }
 
 func (cmd volumeCopyCmd) Run(e *env) error {

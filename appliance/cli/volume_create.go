@@ -33,11 +33,10 @@ type volumeCreateCmd struct {
 
 func (volumeCreateCmd) examples() []example {
 	return []example{
-		{"Create a volume:", "pmsapp volume create vm1 --size 100G"},
-		{"Create a volume and give it to a host:", "pmsapp volume create vm1 --size 100G --host pve1"},
-		{"Create a volume from a disk image:", "pmsapp volume create vm1 --from vm1.vmdk"},
-		{"See what a disk image is, without importing it:", "pmsapp volume create vm1 --from vm1.vmdk --dry-run"},
-		{"Create a volume on hard disks:", "pmsapp volume create films --size 2T --class hdd"},
+		{line: "pmsapp volume create vm1 --size 100G"},
+		{line: "pmsapp volume create vm1 --size 100G --host pve1"},
+		{line: "pmsapp volume create vm1 --from vm1.vmdk"},
+		{line: "pmsapp volume create films --size 2T --class hdd"},
 	}
 }
 
@@ -56,15 +55,8 @@ func (cmd volumeCreateCmd) Validate() error {
 
 // Help implements kong.HelpProvider.
 func (volumeCreateCmd) Help() string {
-	return "With --from, the command first shows the image's parent files, size, sector size and partitions. The " +
-		"new volume is thin. If the image refers to other files by the paths of another machine, they are looked " +
-		"for in the image's own folder. --format raw copies a file as it is.\n\n" +
-		"Some files are refused. If a disk has a newer snapshot beside it, or the file is only a part of a disk, " +
-		"import the file that the message names. Unpack an OVA, another archive or a compressed file. Instead of " +
-		"a configuration, a log or saved memory, import the guest's disk. If the hypervisor has encrypted the " +
-		"disk, decrypt it there. If a file contradicts its descriptor or its child, copy it again. Merge a " +
-		"checkpoint of Hyper-V or VirtualBox in that hypervisor. --force overrides these refusals, if the image " +
-		"can be read at all."
+	return "If the image of --from refers to other files by the paths of another machine, they are looked for in the " +
+		"image's own folder. --format raw copies a file as it is."
 }
 
 func (cmd volumeCreateCmd) Run(e *env) error {

@@ -19,7 +19,7 @@ type volumeDeleteCmd struct {
 }
 
 func (volumeDeleteCmd) examples() []example {
-	return []example{{"Delete a volume:", "pmsapp volume delete vm1"}}
+	return []example{{line: "pmsapp volume delete vm1"}}
 }
 
 // Help implements kong.HelpProvider.

@@ -28,7 +28,7 @@ type volumeDownloadCmd struct {
 }
 
 func (volumeDownloadCmd) examples() []example {
-	return []example{{"Write a volume into a disk image:", "pmsapp volume download vm1 vm1.qcow2"}}
+	return []example{{line: "pmsapp volume download vm1 vm1.qcow2"}}
 }
 
 // downloaded is what `volume download` prints with --json.

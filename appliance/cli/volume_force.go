@@ -35,19 +35,16 @@ func (volumeForceCmd) examples() []example {
 // Help implements kong.HelpProvider.
 func (volumeForceCmd) Help() string {
 	return "With --yes the command does not ask for the volume's name, and goes on even if hosts are logged in.\n\n" +
-		"If the command recommends no replica, choose by these rules. If its list names a replica that was " +
-		"not found, look for that one first. Replicas that were in sync to the end are equally good, but with " +
-		"the durability memory they might lack unflushed writes. If one replica has recorded another as out of " +
-		"date, forcing the outdated one needs --incomplete. If two replicas say this of each other, choose the " +
-		"one with the higher epoch, a number that rises with each new leader. If the epochs are equal, choose " +
-		"the higher number after \"marks\".\n\n" +
-		"Restoring a pool's disk from a backup can put a replica back into a pool from which it had moved. The " +
-		"replica is then resynced and moved again. If the volume has no other good replica, that needs this " +
-		"command.\n\n" +
-		"After cluster force-quorum --new-cluster, volumes in the trash need pmsapp volume force when you " +
-		"restore them. The command also finishes a rollback or restore that the forced quorum has interrupted, " +
-		"and keeps the former content as the snapshot found-ID. Add --keep-content if the other nodes had " +
-		"already finished that work on the chosen replica."
+		"If the command recommends no replica, choose by these rules. If its list names a replica that was not " +
+		"found, look for that one first. Replicas that were in sync to the end are equally good, but with the " +
+		"durability memory they might lack unflushed writes. If one replica has recorded another as out of date, " +
+		"forcing the outdated one needs --incomplete. If two replicas say this of each other, choose the one with " +
+		"the higher epoch, a number that rises with each new leader. If the epochs are equal, choose the higher " +
+		"number after \"marks\".\n\n" +
+		"After cluster force-quorum --new-cluster, volumes in the trash need pmsapp volume force when you restore " +
+		"them. The command also finishes a rollback or restore that the forced quorum has interrupted, and keeps the " +
+		"former content as the snapshot found-ID. Add --keep-content if the other nodes had already finished that " +
+		"work on the chosen replica."
 }
 
 func (cmd volumeForceCmd) Run(e *env) error {

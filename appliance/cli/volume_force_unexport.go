@@ -13,9 +13,7 @@ type volumeWithdrawCmd struct {
 }
 
 func (volumeWithdrawCmd) examples() []example {
-	return []example{
-		{"Force the end of the exports of a volume that is unavailable:", "pmsapp volume force-unexport vm1"},
-	}
+	return []example{{line: "pmsapp volume force-unexport vm1"}}
 }
 
 func (cmd volumeWithdrawCmd) Run(e *env, c *api.Client) error {

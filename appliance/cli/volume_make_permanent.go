@@ -13,7 +13,7 @@ type volumeKeepCmd struct {
 }
 
 func (volumeKeepCmd) examples() []example {
-	return []example{{"Let a scratch volume go to the trash when it is deleted:", "pmsapp volume make-permanent vm1"}}
+	return []example{{line: "pmsapp volume make-permanent vm1"}}
 }
 
 func (cmd volumeKeepCmd) Run(e *env, c *api.Client) error {

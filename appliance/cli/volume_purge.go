@@ -17,7 +17,7 @@ type volumePurgeCmd struct {
 }
 
 func (volumePurgeCmd) examples() []example {
-	return []example{{"Free the space of a deleted volume now:", "pmsapp volume purge vm1 --yes"}}
+	return []example{{line: "pmsapp volume purge vm1 --yes"}}
 }
 
 func (cmd volumePurgeCmd) Run(e *env) error {

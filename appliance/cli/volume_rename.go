@@ -13,13 +13,7 @@ type volumeRenameCmd struct {
 }
 
 func (volumeRenameCmd) examples() []example {
-	return []example{{"Rename a volume:", "pmsapp volume rename vm1 web1"}}
-}
-
-// Help implements kong.HelpProvider.
-func (volumeRenameCmd) Help() string {
-	return "If a backup schedule no longer matches the volume under its new name, the warning backups-reduced " +
-		"appears. Even so, renaming does not need the right to delete permanently."
+	return []example{{line: "pmsapp volume rename vm1 web1"}}
 }
 
 func (cmd volumeRenameCmd) Run(e *env, c *api.Client) error {

@@ -24,7 +24,7 @@ type replicaAddCmd struct {
 }
 
 func (replicaAddCmd) examples() []example {
-	return []example{{"Give a volume one more replica:", "pmsapp volume replica add vm1"}}
+	return []example{{line: "pmsapp volume replica add vm1"}}
 }
 
 func (cmd replicaAddCmd) Run(e *env, c *api.Client) error {
@@ -51,18 +51,15 @@ type replicaMoveCmd struct {
 
 func (replicaMoveCmd) examples() []example {
 	return []example{
-		{"Move a replica to another node:", "pmsapp volume replica move vm1 --from node2 --to node3"},
-		{"Move a replica to another pool of its node:",
-			"pmsapp volume replica move vm1 --from node2 --pool /srv/pool2"},
+		{line: "pmsapp volume replica move vm1 --from node2 --to node3"},
+		{line: "pmsapp volume replica move vm1 --from node2 --pool /srv/pool2"},
 	}
 }
 
 // Help implements kong.HelpProvider.
 func (replicaMoveCmd) Help() string {
-	return "Between its own pools, a node moves one replica at a time, with its snapshots and related clones. " +
-		"Related clones of another class stay in the old pool, so the data that they share is then stored in " +
-		"both pools. A move between pools takes twice as long as copying the data once. An interrupted move " +
-		"starts over unless a leader resumes it within 30 minutes."
+	return "A move between the pools of a node takes the replica's snapshots and related clones along. Clones of " +
+		"another class stay, so the data that they share is then stored in both pools."
 }
 
 func (cmd replicaMoveCmd) Run(e *env, c *api.Client) error {
@@ -124,7 +121,7 @@ type replicaRemoveCmd struct {
 
 func (replicaRemoveCmd) examples() []example {
 	return []example{
-		{"Remove a replica from a volume:", "pmsapp volume replica remove vm1 --node node2"},
+		{line: "pmsapp volume replica remove vm1 --node node2"},
 		{"Accept that a volume has fewer replicas, after some were lost:",
 			"pmsapp volume replica remove vm1 --missing"},
 	}

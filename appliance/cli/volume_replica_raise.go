@@ -15,7 +15,7 @@ type replicaRaiseCmd struct {
 }
 
 func (replicaRaiseCmd) examples() []example {
-	return []example{{"Give all volumes two replicas:", "pmsapp volume replica raise"}}
+	return []example{{line: "pmsapp volume replica raise"}}
 }
 
 // raised is what `volume replica raise` prints with --json.

@@ -16,7 +16,7 @@ type volumeResizeCmd struct {
 }
 
 func (volumeResizeCmd) examples() []example {
-	return []example{{"Make a volume larger:", "pmsapp volume resize vm1 +10G"}}
+	return []example{{line: "pmsapp volume resize vm1 +10G"}}
 }
 
 func (cmd volumeResizeCmd) Run(e *env, c *api.Client) error {

@@ -15,7 +15,7 @@ type volumeRestoreCmd struct {
 }
 
 func (volumeRestoreCmd) examples() []example {
-	return []example{{"Restore a deleted volume:", "pmsapp volume restore vm1"}}
+	return []example{{line: "pmsapp volume restore vm1"}}
 }
 
 func (cmd volumeRestoreCmd) Run(e *env, c *api.Client) error {

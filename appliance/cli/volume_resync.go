@@ -8,7 +8,7 @@ type volumeResyncCmd struct {
 }
 
 func (volumeResyncCmd) examples() []example {
-	return []example{{"Try a failed resync again now:", "pmsapp volume resync vm1"}}
+	return []example{{line: "pmsapp volume resync vm1"}}
 }
 
 func (cmd volumeResyncCmd) Run(e *env, c *api.Client) error {

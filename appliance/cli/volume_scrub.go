@@ -16,17 +16,14 @@ type volumeScrubCmd struct {
 }
 
 func (volumeScrubCmd) examples() []example {
-	return []example{{"Scrub a volume now:", "pmsapp volume scrub vm1"}}
+	return []example{{line: "pmsapp volume scrub vm1"}}
 }
 
 // Help implements kong.HelpProvider.
 func (volumeScrubCmd) Help() string {
-	return "A scrub reaches the default rate of 64 MiB/s only on disks that answer within 4 ms. An interrupted " +
-		"scrub resumes where it stopped, unless the volume has gained a new replica.\n\n" +
-		"After a power cut, a corrupt block within some megabytes of the last writes is repaired from another " +
-		"replica. If it is used earlier, and no snapshot proves it unwritten, it stays as it is, and " +
-		"the event differed-after-crash names it. A returning replica repairs no such block if the volume has the " +
-		"durability memory, or while an upgrade from 0.6.0 is not finished.\n\n" +
+	return "After a power cut, a corrupt block within some megabytes of the last writes is repaired from another " +
+		"replica. If it is used earlier, and no snapshot proves it unwritten, it stays as it is, and the event " +
+		"differed-after-crash names it.\n\n" +
 		"If faulty RAM has caused the warning disk-failing, replace the RAM, and run pmsapp warning acknowledge " +
 		"disk-failing."
 }

@@ -12,7 +12,7 @@ import (
 
 type volumeSetCmd struct {
 	Volume     string `arg:"" help:"The volume's name."`
-	Durability string `enum:",disk,memory" default:"" placeholder:"disk|memory" help:"disk: a write is acknowledged when every in-sync replica has it on stable media. memory: when every one has it in memory; what hosts have not flushed is lost if all replicas lose power, or restart, at once, and hosts must look at the disk again to learn of its write cache."`
+	Durability string `enum:",disk,memory" default:"" placeholder:"disk|memory" help:"Where a write is when it is acknowledged. With memory, unflushed writes are lost if all replicas lose power or restart at once, and each host must rescan the disk after the change."`
 
 	Server string `help:"The storage node that serves the volume. leader: whichever node leads. auto: the node whose home address its hosts use, or else the leader." placeholder:"NODE|leader|auto"`
 
@@ -28,12 +28,11 @@ type volumeSetCmd struct {
 
 func (volumeSetCmd) examples() []example {
 	return []example{
-		{"Describe a volume by a note and labels:", `pmsapp volume set vm1 --note "web shop" --label owner=anna`},
-		{"Move a volume to faster or slower disks:", "pmsapp volume set vm1 --class ssd"},
-		{"Choose when writes to a volume are acknowledged:", "pmsapp volume set vm1 --durability memory"},
-		{"Choose the node that serves a volume:", "pmsapp volume set vm1 --server node2"},
-		{"Declare that only one host at a time uses a volume:", "pmsapp volume set vm1 --use exclusive"},
-		{"Let a volume lie in any pool:", "pmsapp volume set films --class any"},
+		{line: `pmsapp volume set vm1 --note "web shop" --label owner=anna`},
+		{line: "pmsapp volume set vm1 --class ssd"},
+		{line: "pmsapp volume set vm1 --durability memory"},
+		{line: "pmsapp volume set vm1 --server node2"},
+		{line: "pmsapp volume set vm1 --use exclusive"},
 	}
 }
 
@@ -52,24 +51,14 @@ func (cmd volumeSetCmd) settings() api.VolumeSettings {
 
 // Help implements kong.HelpProvider.
 func (volumeSetCmd) Help() string {
-	return "With --server auto, a volume follows the home address that its hosts use. After three such moves in " +
-		"ten minutes, it stays where it is for ten minutes. Mapped volumes, and exports with --paths redirect, " +
-		"do not follow their hosts. If another volume does not follow its hosts, check pmsapp home-address list. " +
-		"--server NODE pins a volume to that node. A serving node that has failed takes its volume back once its " +
-		"replica is in sync and the node has been healthy for ten seconds.\n\n" +
-		"With --server NODE and multipath: if a host logs in only at the leader, the leader takes the volume " +
-		"back after a second, unless that would cut off another host. The volume returns when all hosts have had " +
-		"a session at the chosen node for ten seconds. That delay doubles if this happens again.\n\n" +
-		"After a change to --durability memory, a host's writes stay durable until that host has rescanned or " +
-		"flushed the disk. On hosts other than Linux, a lost connection ends this safeguard. In a pool on a " +
-		"block device, a crash of pmsApp loses that replica's unflushed writes, as a power cut does. If the node " +
-		"of one replica restarts while another replica is offline, the volume waits for the offline one, unless " +
-		"the volume had no writes for 30 s. pmsapp volume force ends the wait, and loses what was not " +
-		"flushed.\n\n" +
-		"Unless a volume is shared, pmsApp accepts writes from only one of several Windows hosts: the one that " +
-		"wrote first. After a failover, that can be a different host. This safeguard needs Windows' default iSCSI " +
-		"names. Volumes that were restored, or made before 0.7.0, have it only with --use exclusive. To move the " +
-		"disk to another host, disconnect the first host, and then reconnect the other one."
+	return "With --server auto, mapped volumes and exports with --paths redirect do not follow their hosts.\n\n" +
+		"With --durability memory, if the node of one replica restarts while another replica is offline, the volume " +
+		"waits for the offline one, unless the volume had no writes for 30 s. pmsapp volume force ends the wait, and " +
+		"loses what was not flushed.\n\n" +
+		"Unless a volume is shared, pmsApp accepts writes from only one of several Windows hosts: the one that wrote " +
+		"first. After a failover, that can be a different host. This safeguard needs Windows' default iSCSI names. " +
+		"Volumes that were restored, or made before 0.7.0, have it only with --use exclusive. To move the disk to " +
+		"another host, disconnect the first host, and then reconnect the other one."
 }
 
 func (cmd volumeSetCmd) Run(e *env) error {

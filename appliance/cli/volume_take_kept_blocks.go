@@ -13,9 +13,7 @@ type volumeTakeKeptBlocksCmd struct {
 }
 
 func (volumeTakeKeptBlocksCmd) examples() []example {
-	return []example{
-		{"Put the kept versions in the place of the unreadable blocks:", "pmsapp volume take-kept-blocks vm1"},
-	}
+	return []example{{line: "pmsapp volume take-kept-blocks vm1"}}
 }
 
 func (volumeTakeKeptBlocksCmd) Help() string {

@@ -27,14 +27,8 @@ func (warningAcknowledgeCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (warningAcknowledgeCmd) Help() string {
-	return "The warning unusual-rewrite appears if a fifth of a volume's data, and at least 16 MiB, is " +
-		"overwritten five times as fast as before. Discarded data counts as overwritten, and new data does " +
-		"not. Less is enough if such rewrites have filled a pool.\n\n" +
-		"If you acknowledge it without a rollback, a volume without locks is watched again only after three periods " +
-		"of its schedule, which show what is usual for it now.\n\n" +
-		"A slower attack could fill a pool with locked snapshots. So a schedule stops locking if the pool would " +
-		"otherwise lack the space to roll all the schedule's volumes back to their oldest locked snapshots. The " +
-		"warning locks-stopped reports this.\n\n" +
+	return "The warning unusual-rewrite appears if a fifth of a volume's data, and at least 16 MiB, is overwritten " +
+		"five times as fast as before. Discarded data counts as overwritten, and new data does not.\n\n" +
 		"After you acknowledge the warning data-unreadable, it returns if more data becomes unreadable."
 }
 

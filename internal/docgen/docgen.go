@@ -30,9 +30,9 @@ func (p *Page) Paragraph(markdown string) {
 	p.addBlock(wrap(markdown, ""))
 }
 
-// Code adds a code block of one line.
-func (p *Page) Code(line string) {
-	p.addBlock("    " + line)
+// Code adds a code block.
+func (p *Page) Code(lines ...string) {
+	p.addBlock("    " + strings.Join(lines, "\n    "))
 }
 
 // Item adds a list item of Markdown.

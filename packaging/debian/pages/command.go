@@ -13,7 +13,7 @@ import (
 type command struct {
 	path string // its words with a space before each, as in " volume create"; "" stands for the program itself
 	help string
-	// detail is the longer help, in paragraphs. One that begins with a tab is a command line.
+	// detail is the longer help, in paragraphs. One that begins with a tab has command lines.
 	detail string
 	usage  string // its words and its arguments
 	args   []argument

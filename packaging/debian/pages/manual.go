@@ -73,8 +73,10 @@ func writeOptions(b *strings.Builder, flags []flag) {
 // writeParagraphs writes the detail of a command.
 func writeParagraphs(b *strings.Builder, detail string) {
 	for p := range strings.SplitSeq(detail, "\n\n") {
-		if example, ok := strings.CutPrefix(p, "\t"); ok {
-			fmt.Fprintf(b, ".RS\n\\fB%s\\fR\n.RE\n", roff(example))
+		if examples, ok := strings.CutPrefix(p, "\t"); ok {
+			for example := range strings.SplitSeq(examples, "\n\t") {
+				fmt.Fprintf(b, ".RS\n\\fB%s\\fR\n.RE\n", roff(example))
+			}
 		} else if p != "" {
 			fmt.Fprintf(b, ".PP\n%s\n", roffLine(strings.Join(strings.Fields(p), " ")))
 		}

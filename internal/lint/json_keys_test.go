@@ -69,7 +69,8 @@ func TestJSONKeys(t *testing.T) {
 		delete(structs, line)
 	}
 	for keys, place := range structs {
-		t.Errorf("%s: these keys are new: %s. Describe them in FORMATS.md, and run this test with -update", place, keys)
+		t.Errorf("%s: these keys are new: %s. Describe them in FORMATS.md, or those of the catalog in their comments, "+
+			"and run this test with -update", place, keys)
 	}
 }
 

@@ -42,7 +42,7 @@ func TestChangelog(t *testing.T) {
 	}
 	for _, text := range versions {
 		name, _, _ := strings.Cut(text, "\n")
-		if at := strings.Index(text, "\n### Changes that can break scripts"); at > strings.Index(text, "\n### ") {
+		if at := strings.Index(text, "\n### What to change in scripts"); at > strings.Index(text, "\n### ") {
 			t.Errorf("version %s does not begin with the changes that can break scripts", name)
 		}
 	}

@@ -76,7 +76,7 @@ func chosenKinds(t *testing.T) (chosen []kind) {
 	for name := range strings.SplitSeq(names, ",") {
 		i := slices.IndexFunc(all, func(k kind) bool { return k.name == name })
 		if i < 0 {
-			t.Fatalf("there is no kind %q: docs/dev/TESTING.md lists them", name)
+			t.Fatalf("there is no kind %q: doc.go lists them", name)
 		}
 		chosen = append(chosen, all[i])
 	}

@@ -1,4 +1,8 @@
 // Package claims tests with real daemons that what the headline of the status promises is what clients feel.
+//
+// It generates 200 sites, of which a turn takes 3. They have each size, with and without a witness, unequal disks and
+// rooms. Some have dead nodes or paused resyncs. Each node dies in turn, and then each room. Exactly those clients must
+// stop that the status has named. The flag -run Sites/site017 repeats one site. The tests need no root.
 package claims
 
 import (

@@ -10,4 +10,7 @@
 //
 // The directory inside has the program that runs in the machines. The tests send it commands by HTTP over the bridge.
 // Cables are only pulled between the nodes and the bridge, so that this channel always works.
+//
+// Each guest is pinned to one processor, which makes it up to five times faster. A preloaded library
+// (systemtest/rig/uml/preload) lets its kernel run on processors with AMX.
 package guest

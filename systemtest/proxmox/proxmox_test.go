@@ -1,5 +1,8 @@
 // Package proxmox tests Proxmox's storage plugin with a cluster. It makes the calls that Proxmox makes, in the same
 // order, and replaces Proxmox's own Perl modules with simple ones.
+//
+// Perl and QEMU's tools are real, and the leader dies before each step that changes something. TestFilesInDisks runs
+// libguestfs. On a machine without a kernel in /boot it downloads Debian's, and does not install it.
 package proxmox
 
 import (

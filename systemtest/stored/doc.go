@@ -10,4 +10,10 @@
 //
 // A site opens in any directory, because its paths begin with /proc/self/cwd. It keeps its loopback addresses, because
 // nodes cannot all change theirs at once. It has no schedule and nothing that expires, so it opens on any date.
+//
+// Each site has a stale replica, and a pool on the image of a block device. Some were killed, and one has an unfinished
+// upgrade. The test reads their volumes, files, snapshots, clones and backups before and after `cluster upgrade
+// finish`. Then it writes, restarts and scrubs, and corrupts blocks that only the stored checksums can reveal. It also
+// restores the catalog's copy, and the whole site from its repository. Encrypted disks are left out, because they need
+// root.
 package stored

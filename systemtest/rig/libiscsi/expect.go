@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// exception describes tests that need not pass, and says why. docs/dev/TESTING.md lists them.
+// exception describes tests that need not pass, and says why.
 type exception struct {
 	tests   *regexp.Regexp
 	verdict Verdict
@@ -27,6 +27,7 @@ func exceptions() []exception {
 			"logical block"),
 		e(Skip, `^(PreventAllow|StartStopUnit|NoMedia)\.`, "the unit is not removable"),
 		e(Skip, `^ReadOnly\.`, "the unit is not write-protected"),
+		// Without WSNZ=1, WriteSame10.UnmapUntilEnd would expect an unmap although the command's data is not zeros.
 		e(Skip, `^WriteSame1[06]\.ZeroBlocks$`, "no blocks means none (WSNZ=1), never the rest of the unit"),
 		e(Skip, `^(CompareAndWrite|WriteSame1[06])\.(InvalidDataOutSize|UnmapUnaligned)$`,
 			"with 4096-byte blocks only: it needs several logical blocks in a physical one"),

@@ -1,5 +1,16 @@
 // Package libiscsi runs libiscsi's test suite (iscsi-test-cu, Debian package libiscsi-bin) against a LUN, one test at
 // a time, and prints a table of the results. The suite destroys the LUN's data.
+//
+// The tests of this package run the suite against the target alone, in six configurations: a thin volume, a fully
+// written one, 4096-byte blocks, header digests (the suite's library has no data digests), CHAP, and mutual CHAP. Each
+// turn runs the whole suite in one of them, and two tests in the others. ISCSI_URL chooses another target, and
+// ISCSI_MATCH other tests.
+//
+// The MultipathIO tests write and read by every path, so they cannot pass on any target that has an ALUA standby path.
+// So their second path is the portal of a node that redirects logins to the serving node.
+//
+// WriteSame*.Simple, Unmap.Simple, OrWrite.Simple and Prefetch* would also pass on a target that does nothing. So the
+// tests of target/scsi read back what these commands have written.
 package libiscsi
 
 import (

@@ -16,16 +16,20 @@ func read(t *testing.T, file string) string {
 	return string(b)
 }
 
-// TestDecisionsAreListed: the index of docs/adr has a link to each of its pages.
+// TestDecisionsAreListed: the index of docs/adr has a link to each of its pages, with the page's present title.
 func TestDecisionsAreListed(t *testing.T) {
-	index := read(t, "docs/adr/README.md")
+	index := strings.Join(strings.Fields(read(t, "docs/adr/README.md")), " ")
 	pages, err := filepath.Glob("../../docs/adr/*.md")
 	if err != nil || len(pages) < 50 {
 		t.Fatalf("%d pages: %v", len(pages), err)
 	}
 	for _, page := range pages {
-		if name := filepath.Base(page); name != "README.md" && !strings.Contains(index, "]("+name+")") {
-			t.Errorf("docs/adr/README.md does not list %s", name)
+		name := filepath.Base(page)
+		title, _, _ := strings.Cut(strings.TrimPrefix(read(t, "docs/adr/"+name), "# "), "\n")
+
+		entry := "[" + title + "](" + name + ")"
+		if name != "README.md" && !strings.Contains(index, entry) {
+			t.Errorf("expected docs/adr/README.md to list %s", entry)
 		}
 	}
 }

@@ -22,10 +22,6 @@ type addressGroupCmds struct {
 
 type addressGroupListCmd struct{}
 
-func (addressGroupListCmd) examples() []example {
-	return []example{{line: "pmsapp address-group list"}}
-}
-
 func (addressGroupListCmd) Run(e *env, c *api.Client) error {
 	all, err := c.AddressGroups(e.ctx)
 	if err != nil {

@@ -12,14 +12,10 @@ import (
 
 type catalogCompareCmd struct{}
 
-func (catalogCompareCmd) examples() []example {
-	return []example{{line: "pmsapp catalog compare"}}
-}
-
 // Help implements kong.HelpProvider.
 func (catalogCompareCmd) Help() string {
-	return "The leader also does this twice an hour. Only running nodes with the leader's release take part. The " +
-		"command fails if the catalogs differ, and lists the volumes and files."
+	return "Only running nodes with the leader's release take part. The command fails if the catalogs differ, and " +
+		"lists the volumes and files."
 }
 
 func (catalogCompareCmd) Run(e *env) error {

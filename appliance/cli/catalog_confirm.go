@@ -9,10 +9,6 @@ type catalogConfirmCmd struct {
 	Sheet string `help:"A file with the sheet; by default its key is asked for, or read from standard input." type:"existingfile" placeholder:"FILE"`
 }
 
-func (catalogConfirmCmd) examples() []example {
-	return []example{{line: "pmsapp catalog confirm"}}
-}
-
 func (cmd catalogConfirmCmd) Run(e *env) error {
 	text, err := e.keyText(cmd.Sheet)
 	if err != nil {

@@ -19,10 +19,6 @@ type catalogCopiesCmds struct {
 
 type catalogCopiesShowCmd struct{}
 
-func (catalogCopiesShowCmd) examples() []example {
-	return []example{{line: "pmsapp catalog copies show"}}
-}
-
 func (catalogCopiesShowCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error { return e.showCatalogCopies(c.CatalogCopies(e.ctx)) })
 }
@@ -103,19 +99,11 @@ func (cmd catalogCopiesSetCmd) secrets(e *env) (address, password string, err er
 
 type catalogCopiesDisableCmd struct{}
 
-func (catalogCopiesDisableCmd) examples() []example {
-	return []example{{line: "pmsapp catalog copies disable"}}
-}
-
 func (catalogCopiesDisableCmd) Run(e *env, c *api.Client) error {
 	return e.showCatalogCopies(c.RemoveCatalogCopies(e.ctx, api.RemoveCatalogCopiesQuery{}))
 }
 
 type catalogCopiesResetCmd struct{}
-
-func (catalogCopiesResetCmd) examples() []example {
-	return []example{{line: "pmsapp catalog copies reset"}}
-}
 
 func (catalogCopiesResetCmd) Run(e *env, c *api.Client) error {
 	return e.showCatalogCopies(c.RemoveCatalogCopies(e.ctx, api.RemoveCatalogCopiesQuery{Reset: true}))

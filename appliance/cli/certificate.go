@@ -19,10 +19,6 @@ type webCertificateCmds struct {
 
 type webCertificateShowCmd struct{}
 
-func (webCertificateShowCmd) examples() []example {
-	return []example{{line: "pmsapp certificate show"}}
-}
-
 func (webCertificateShowCmd) Run(e *env, c *api.Client) error {
 	shown, err := c.WebCertificate(e.ctx)
 	if err != nil {
@@ -90,10 +86,6 @@ func (cmd webCertificateUploadCmd) Run(e *env) (err error) {
 }
 
 type webCertificateRemoveCmd struct{}
-
-func (webCertificateRemoveCmd) examples() []example {
-	return []example{{line: "pmsapp certificate remove"}}
-}
 
 func (webCertificateRemoveCmd) Run(e *env, c *api.Client) error {
 	if err := c.RemoveWebCertificate(e.ctx); err != nil {

@@ -15,10 +15,6 @@ type checkCmd struct {
 	ForStatus bool `help:"Leave the findings for the running node, and print nothing. A timer does this as root."`
 }
 
-func (checkCmd) examples() []example {
-	return []example{{line: "pmsapp check"}}
-}
-
 // Help implements kong.HelpProvider.
 func (checkCmd) Help() string {
 	return "The command changes nothing. It fails if it finds an error, but not if it finds only warnings. If the " +

@@ -75,8 +75,7 @@ func (cloneCreateCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (cloneCreateCmd) Help() string {
-	return "A clone begins on the nodes that have its snapshot. If these are too few, it gets its other replicas " +
-		"afterwards. Rebuilding a replica of the clones' source needs space for both the old and the new replica.\n\n" +
+	return "Rebuilding a replica of the clones' source needs space for both the old and the new replica.\n\n" +
 		"Twenty clones that have each changed 1 % of a template need 1.2 times its space if the changes are " +
 		"contiguous, and 4 times if they are scattered. Data that clones share becomes free only when the last of " +
 		"them is flattened or purged."
@@ -128,10 +127,6 @@ func printClone(w io.Writer, v api.Volume, n api.NewClone) {
 }
 
 type cloneListCmd struct{}
-
-func (cloneListCmd) examples() []example {
-	return []example{{line: "pmsapp clone list"}}
-}
 
 func (cloneListCmd) Run(e *env, c *api.Client) error {
 	s, err := e.lastKnownStatus(c)

@@ -28,10 +28,6 @@ type clusterCmds struct {
 
 type shutdownCmd struct{}
 
-func (shutdownCmd) examples() []example {
-	return []example{{line: "pmsapp cluster shutdown"}}
-}
-
 // Help implements kong.HelpProvider.
 func (shutdownCmd) Help() string {
 	return "Volumes get at most 5 s to finish their I/O. After this command the nodes stay down, unless their UPS " +

@@ -9,10 +9,6 @@ import (
 
 type certificateCmd struct{}
 
-func (certificateCmd) examples() []example {
-	return []example{{line: "pmsapp cluster certificate"}}
-}
-
 // Help implements kong.HelpProvider.
 func (certificateCmd) Help() string {
 	return "A node's certificate changes only when the node's names or addresses change."

@@ -17,9 +17,7 @@ func (clusterMeetCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (clusterMeetCmd) Help() string {
-	return "Nodes find each other by the addresses that they had last. After all of them have got new ones at once, " +
-		"from a new router for instance, one of them needs the addresses of the others. Run this on one node's own " +
-		"machine."
+	return "Run this on one node's own machine."
 }
 
 func (cmd clusterMeetCmd) Run(e *env, c *api.Client) error {

@@ -17,10 +17,6 @@ import (
 
 type upgradeFinishCmd struct{}
 
-func (upgradeFinishCmd) examples() []example {
-	return []example{{line: "pmsapp cluster upgrade finish"}}
-}
-
 func (cmd upgradeFinishCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		if err := e.confirm("Finish the upgrade?", func() (string, error) {
@@ -47,10 +43,6 @@ type upgradeCheckCmd struct {
 	Node string `arg:"" optional:"" help:"The node; without one the next is named."`
 	// The package pmsapp-appliance of the former release passes this flag to the new program.
 	ReleaseOnly bool `hidden:"" help:"Check only that this release can run in the cluster."`
-}
-
-func (upgradeCheckCmd) examples() []example {
-	return []example{{line: "pmsapp cluster upgrade check"}}
 }
 
 // nextUpgrade is the result of `cluster upgrade check`. Program is the release of this binary, and Next is the node

@@ -16,10 +16,6 @@ type upgradeApplyCmd struct {
 	NoWait bool `xor:"mode" help:"Return once the update has begun. pmsapp status shows its progress."`
 }
 
-func (upgradeApplyCmd) examples() []example {
-	return []example{{line: "pmsapp cluster upgrade apply"}}
-}
-
 // Help implements kong.HelpProvider.
 func (upgradeApplyCmd) Help() string {
 	return "Packages come only from each machine's own apt sources, and all of these must be signed. While a source " +

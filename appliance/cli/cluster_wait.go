@@ -16,10 +16,6 @@ type clusterWaitCmd struct {
 	For time.Duration `help:"How long to wait at most." default:"10m" placeholder:"10m"`
 }
 
-func (clusterWaitCmd) examples() []example {
-	return []example{{line: "pmsapp cluster wait"}}
-}
-
 func (cmd clusterWaitCmd) Run(e *env) error {
 	ctx, cancel := context.WithTimeout(e.ctx, cmd.For)
 	defer cancel()

@@ -18,15 +18,6 @@ type connectorCmds struct {
 
 type connectorListCmd struct{}
 
-func (connectorListCmd) examples() []example {
-	return []example{{line: "pmsapp connector list"}}
-}
-
-// Help implements kong.HelpProvider.
-func (connectorListCmd) Help() string {
-	return "A connector starts no machines of an unresponsive host, because they might still be running."
-}
-
 func (connectorListCmd) Run(e *env, c *api.Client) error {
 	all, err := c.Connectors(e.ctx)
 	if err != nil {

@@ -71,12 +71,6 @@ func (*csiNodeCmd) examples() []example {
 	}
 }
 
-// Help implements kong.HelpProvider.
-func (*csiNodeCmd) Help() string {
-	return "If a node's address changes, the driver allows the new address within two minutes. Until then, " +
-		"shares can give errors on that node."
-}
-
 func (c *csiNodeCmd) Run(e *env) error {
 	if len(e.API) == 0 {
 		return errors.New("the driver needs --api with the cluster's virtual address")

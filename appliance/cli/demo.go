@@ -8,10 +8,6 @@ type demoCmd struct {
 	Once  bool   `help:"Exit at the end, with status 0 on success." env:"ONCE"`
 }
 
-func (demoCmd) examples() []example {
-	return []example{{line: "pmsapp demo"}}
-}
-
 // Help implements kong.HelpProvider.
 func (demoCmd) Help() string {
 	return "To open the demo's link from another machine, type ssh -L PORT:127.0.0.1:PORT MACHINE there. PORT is " +

@@ -26,10 +26,6 @@ type diskCmds struct {
 
 type diskListCmd struct{}
 
-func (diskListCmd) examples() []example {
-	return []example{{line: "pmsapp disk list"}}
-}
-
 // Help implements kong.HelpProvider.
 func (diskListCmd) Help() string {
 	return "A disk counts as failing if its SMART status, an attribute or a self-test says so. It also does after an " +
@@ -93,10 +89,6 @@ func diskUse(d api.NodeDisk) string {
 }
 
 type diskExamineCmd struct{}
-
-func (diskExamineCmd) examples() []example {
-	return []example{{line: "pmsapp disk examine"}}
-}
 
 // examineLimit is how long a disk may take to answer smartctl.
 const examineLimit = 30 * time.Second

@@ -24,10 +24,6 @@ type encryptionStatusCmd struct {
 	Check bool `help:"First test the key servers and the headers of all disks, and fail if something is wrong."`
 }
 
-func (encryptionStatusCmd) examples() []example {
-	return []example{{line: "pmsapp encryption status"}}
-}
-
 // Help implements kong.HelpProvider.
 func (encryptionStatusCmd) Help() string {
 	return "A replica in an encrypted pool never moves back to an unencrypted pool. A new replica goes to an " +

@@ -42,14 +42,12 @@ Encryption cannot be switched off again.
 
 // Help implements kong.HelpProvider.
 func (encryptionOnCmd) Help() string {
-	return aboutEncryption + "\n\n" +
-		"If you name a key server for a cluster that is already encrypted, also change the recovery sheet, " +
+	return "If you name a key server for a cluster that is already encrypted, also change the recovery sheet, " +
 		"because older backups of system disks reveal the sheet's key. A key server still unlocks nodes that you " +
 		"have removed. To stop that, rotate the server's keys, and repeat this command. Delete the old keys when " +
-		"pmsapp task list shows that the change has ended. If you name one of the nodes as the key server, the " +
-		"other nodes still unlock that node.\n\n" +
-		"A machine can run only one encrypted node. That node's state directory must not be a mount point, and " +
-		"the directories above it must be writable only by root."
+		"pmsapp task list shows that the change has ended.\n\n" +
+		"A machine can run only one encrypted node. That node's state directory must not be a mount point, and the " +
+		"directories above it must be writable only by root."
 }
 
 func (cmd encryptionOnCmd) Run(e *env) error {

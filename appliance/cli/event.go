@@ -22,10 +22,6 @@ type eventListCmd struct {
 	All   bool     `help:"Also the technical events, which only engineers need. With --json or --kind they are always there."`
 }
 
-func (eventListCmd) examples() []example {
-	return []example{{line: "pmsapp event list"}}
-}
-
 func (cmd eventListCmd) Run(e *env, c *api.Client) error {
 	events, err := cmd.list(e, c)
 	if err != nil {

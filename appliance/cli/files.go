@@ -99,8 +99,7 @@ func (filesGetCmd) Help() string {
 		"interrupted, repeat it into another directory.\n\n" +
 		"For Windows, / is C:, and upper and lower case must match. To an iscsi:// disk, the command logs in as " +
 		"iqn.2008-11.org.linux-kvm, without CHAP.\n\n" +
-		"The command needs guestfish. If you install that package without --no-install-recommends, apt might also " +
-		"install Debian's kernel."
+		"The command needs guestfish."
 }
 
 func (cmd filesGetCmd) Run(e *env) error {

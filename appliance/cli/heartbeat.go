@@ -17,10 +17,6 @@ type heartbeatCmds struct {
 
 type heartbeatShowCmd struct{}
 
-func (heartbeatShowCmd) examples() []example {
-	return []example{{line: "pmsapp heartbeat show"}}
-}
-
 func (heartbeatShowCmd) Run(e *env, c *api.Client) error {
 	h, err := c.Heartbeat(e.ctx)
 	if err != nil {
@@ -93,10 +89,6 @@ func (cmd heartbeatSetCmd) Run(e *env) (err error) {
 }
 
 type heartbeatRemoveCmd struct{}
-
-func (heartbeatRemoveCmd) examples() []example {
-	return []example{{line: "pmsapp heartbeat remove"}}
-}
 
 func (heartbeatRemoveCmd) Run(e *env, c *api.Client) error {
 	if err := c.RemoveHeartbeat(e.ctx); err != nil {

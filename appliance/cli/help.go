@@ -57,7 +57,7 @@ type example struct {
 	line    string
 }
 
-// exampleProvider is a command with examples. TestExamples requires them of each command that is not hidden.
+// exampleProvider is a command with examples. TestExamples requires them of each command that needs arguments.
 type exampleProvider interface {
 	examples() []example
 }

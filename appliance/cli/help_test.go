@@ -37,7 +37,7 @@ func commandOf(t *testing.T, line string) string {
 	return k.Selected().FullPath()
 }
 
-// TestExamples: each command has an example in its help, and the program accepts each example.
+// TestExamples: each command that needs arguments has an example in its help, and the program accepts each example.
 func TestExamples(t *testing.T) {
 	t.Parallel()
 
@@ -64,8 +64,13 @@ func TestExamples(t *testing.T) {
 	}
 
 	for _, command := range app.Leaves(true) {
-		if shown[command.FullPath()] == "" {
-			t.Errorf("%s has no example, want one from the method examples of its type", command.FullPath())
+		if shown[command.FullPath()] != "" {
+			continue
+		}
+
+		args := strings.Fields(command.FullPath())[1:]
+		if _, err := parse(kong.Must(&grammar{}, onlyCommandOf(args)), args); err != nil {
+			t.Errorf("%s has no example, want one from the method examples of its type: %v", command.FullPath(), err)
 		}
 	}
 

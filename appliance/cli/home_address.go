@@ -20,10 +20,6 @@ type homeAddressCmds struct {
 
 type homeAddressListCmd struct{}
 
-func (homeAddressListCmd) examples() []example {
-	return []example{{line: "pmsapp home-address list"}}
-}
-
 func (homeAddressListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error { return e.showHomes(c.HomeAddresses(e.ctx)) })
 }

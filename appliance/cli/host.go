@@ -23,15 +23,6 @@ type hostCmds struct {
 
 type hostListCmd struct{}
 
-func (hostListCmd) examples() []example {
-	return []example{{line: "pmsapp host list"}}
-}
-
-// Help implements kong.HelpProvider.
-func (hostListCmd) Help() string {
-	return "The column WAIT FOR shows what each iSCSI session's commands are waiting for."
-}
-
 func (hostListCmd) Run(e *env, c *api.Client) error {
 	hosts, err := c.Hosts(e.ctx)
 	if err != nil {

@@ -21,10 +21,6 @@ type lunCmds struct {
 
 type lunListCmd struct{}
 
-func (lunListCmd) examples() []example {
-	return []example{{line: "pmsapp lun list"}}
-}
-
 func (lunListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		s, err := c.Status(e.ctx, false)

@@ -10,10 +10,6 @@ import (
 
 type lunVerifyCmd struct{}
 
-func (lunVerifyCmd) examples() []example {
-	return []example{{line: "pmsapp lun verify"}}
-}
-
 func (lunVerifyCmd) Run(e *env, c *api.Client) error {
 	v, err := c.VerifyLUNs(e.ctx)
 	if err != nil {

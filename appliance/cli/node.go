@@ -26,10 +26,6 @@ type nodeCmds struct {
 
 type nodeListCmd struct{}
 
-func (nodeListCmd) examples() []example {
-	return []example{{line: "pmsapp node list"}}
-}
-
 func (nodeListCmd) Run(e *env, c *api.Client) error {
 	s, err := c.Status(e.ctx, false)
 	if err != nil {

@@ -17,10 +17,6 @@ type nodeCableCmds struct {
 
 type cableListCmd struct{}
 
-func (cableListCmd) examples() []example {
-	return []example{{line: "pmsapp node cable list"}}
-}
-
 func (cableListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error { return e.showCables(c.Cables(e.ctx)) })
 }

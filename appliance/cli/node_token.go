@@ -21,10 +21,6 @@ type nodeTokenCmd struct {
 	Reinstalled bool `help:"The machine is a node that was reinstalled, so it may join a cluster that has seven nodes."`
 }
 
-func (nodeTokenCmd) examples() []example {
-	return []example{{line: "pmsapp node token"}}
-}
-
 func (cmd nodeTokenCmd) Run(e *env) error {
 	if cmd.List && cmd.End != "" || cmd.Witness && (cmd.List || cmd.End != "") {
 		return usageError{error: errors.New("give only one of --witness, --list and --revoke ID")}

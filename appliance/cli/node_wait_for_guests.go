@@ -15,10 +15,6 @@ type nodeLingerCmd struct {
 	Quiet time.Duration `help:"For how long no guest has to use a disk that needs this node." default:"10s" placeholder:"10s"`
 }
 
-func (nodeLingerCmd) examples() []example {
-	return []example{{line: "pmsapp node linger"}}
-}
-
 // lingerRound is the timeout of one API call that asks whether guests still need this node.
 const lingerRound = 10 * time.Second
 

@@ -23,15 +23,6 @@ type notifyCmds struct {
 
 type notifyListCmd struct{}
 
-func (notifyListCmd) examples() []example {
-	return []example{{line: "pmsapp notify list"}}
-}
-
-// Help implements kong.HelpProvider.
-func (notifyListCmd) Help() string {
-	return "The column REACHED shows when each receiver last got a message."
-}
-
 func (notifyListCmd) Run(e *env, c *api.Client) error {
 	all, err := c.Receivers(e.ctx)
 	if err != nil {
@@ -103,14 +94,12 @@ func (notifyAddCmd) Help() string {
 	return "A receiver gets at most one message a minute, and one in 15 minutes about a recurring problem. A new or " +
 		"critical problem does not wait that long.\n\n" +
 		"The wording of messages can change. So a webhook should rely on the keys kind, warning, level, node and " +
-		"volume of each entry in \"items\". The weekly report is an item of the kind \"weekly\", with its figures in " +
-		"\"sections\". The key that signs a webhook's messages is shown only once. Write a key of your own as " +
-		"whsec_KEY, in base64.\n\n" +
-		"The webhooks of Teams (Workflows), Discord and Google Chat are recognized by their addresses, as is " +
-		"https://api.telegram.org/botTOKEN/sendMessage?chat_id=ID. Teams confirms a message before its workflow " +
-		"runs, so look for the test message in the channel. For Mattermost and Rocket.Chat, give - as the address, " +
-		"add --type slack, and paste the webhook's URL. For Matrix, give the https:// address of your homeserver, " +
-		"--type matrix, and the id of the room, as in --to '!room:example.com'.\n\n" +
+		"volume of each entry in \"items\". The key that signs a webhook's messages is shown only once. Write a key " +
+		"of your own as whsec_KEY, in base64.\n\n" +
+		"For Telegram, give https://api.telegram.org/botTOKEN/sendMessage?chat_id=ID. Teams confirms a message " +
+		"before its workflow runs, so look for the test message in the channel. For Mattermost and Rocket.Chat, give " +
+		"- as the address, add --type slack, and paste the webhook's URL. For Matrix, give the https:// address of " +
+		"your homeserver, --type matrix, and the id of the room, as in --to '!room:example.com'.\n\n" +
 		"Microsoft 365 works without OAuth if your site has a fixed public address and can use port 25. Create an " +
 		"Exchange connector from \"Your organization's email server\", and enter that address in it. Then send " +
 		"without a login to smtp://YOUR-MX-HOST:25.\n\n" +

@@ -28,10 +28,6 @@ type poolCmds struct {
 
 type poolListCmd struct{}
 
-func (poolListCmd) examples() []example {
-	return []example{{line: "pmsapp pool list"}}
-}
-
 // Help implements kong.HelpProvider.
 func (poolListCmd) Help() string {
 	return "A pool in an LVM thin pool or a zpool shows only as much free space as that layer has left. Shortly " +

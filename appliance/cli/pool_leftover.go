@@ -16,10 +16,6 @@ type poolLeftoverCmds struct {
 
 type poolLeftoverListCmd struct{}
 
-func (poolLeftoverListCmd) examples() []example {
-	return []example{{line: "pmsapp pool leftover list"}}
-}
-
 func (poolLeftoverListCmd) Run(e *env, c *api.Client) error {
 	all, err := c.Leftovers(e.ctx)
 	if err != nil {

@@ -24,11 +24,8 @@ func (poolReplaceCmd) examples() []example {
 // Help implements kong.HelpProvider.
 func (poolReplaceCmd) Help() string {
 	return "With --yes, volumes in the trash whose last copy cannot be saved are purged.\n\n" +
-		"If the old disk comes back, any of its replicas that were rebuilt elsewhere are deleted. The cluster " +
-		"does not accept a copy of a pool's disk in place of the original. Only pmsapp pool extract can read " +
-		"such a copy.\n\n" +
-		"If a volume has unreadable blocks that only the old disk has, recover them with pmsapp pool extract, " +
-		"and write them to the volume again."
+		"If the old disk comes back, any of its replicas that were rebuilt elsewhere are deleted. The cluster does " +
+		"not accept a copy of a pool's disk in place of the original. Only pmsapp pool extract can read such a copy."
 }
 
 func (cmd poolReplaceCmd) Run(e *env) error {

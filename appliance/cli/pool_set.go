@@ -28,9 +28,9 @@ func (poolSetCmd) examples() []example {
 // Help implements kong.HelpProvider.
 func (poolSetCmd) Help() string {
 	return "A class name has up to 32 lower-case letters, digits, - and _.\n\n" +
-		"A pool at its size is full, so it deletes scheduled snapshots. The reserve only refuses new data, because " +
-		"the machine's own files can reach it. A new pool on the file system of the system or of the state directory " +
-		"gets a reserve of a tenth of it, at most 16 GiB, and at most half of what is free."
+		"A pool at its size is full, so it deletes scheduled snapshots. The reserve only refuses new data. A new " +
+		"pool on the file system of the system or of the state directory gets a reserve of a tenth of it, at most 16 " +
+		"GiB, and at most half of what is free."
 }
 
 func (cmd poolSetCmd) Run(e *env) error {

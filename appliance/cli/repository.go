@@ -23,10 +23,6 @@ type repositoryCmds struct {
 
 type repositoryListCmd struct{}
 
-func (repositoryListCmd) examples() []example {
-	return []example{{line: "pmsapp repository list"}}
-}
-
 func (repositoryListCmd) Run(e *env, c *api.Client) error {
 	all, err := c.Repositories(e.ctx)
 	if err != nil {

@@ -19,10 +19,6 @@ type resyncCmd struct {
 
 type resyncShowCmd struct{}
 
-func (resyncShowCmd) examples() []example {
-	return []example{{line: "pmsapp resync show"}}
-}
-
 func (resyncShowCmd) Run(e *env, c *api.Client) error {
 	s, err := c.Throttle(e.ctx)
 	if err != nil {
@@ -63,10 +59,6 @@ func degradedVolumes(s api.Status) (volumes []string) {
 }
 
 type resyncResumeCmd struct{}
-
-func (resyncResumeCmd) examples() []example {
-	return []example{{line: "pmsapp resync resume"}}
-}
 
 func (resyncResumeCmd) Run(e *env) error {
 	no := false

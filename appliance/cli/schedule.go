@@ -141,8 +141,7 @@ func (scheduleSetCmd) examples() []example {
 // Help implements kong.HelpProvider.
 func (scheduleSetCmd) Help() string {
 	return "A schedule that makes backups cannot lock snapshots. A schedule's lock counts only the time in which the " +
-		"cluster runs. So an outage prolongs the lock, a wrong clock cannot shorten it, and its end date is an " +
-		"estimate."
+		"cluster runs. So an outage prolongs the lock."
 }
 
 func (cmd scheduleSetCmd) Run(e *env) error {
@@ -210,10 +209,6 @@ func (cmd scheduleResumeCmd) Run(e *env) error {
 }
 
 type scheduleListCmd struct{}
-
-func (scheduleListCmd) examples() []example {
-	return []example{{line: "pmsapp schedule list"}}
-}
 
 func (scheduleListCmd) Run(e *env, c *api.Client) error {
 	list, err := c.Schedules(e.ctx, api.Page{})
@@ -399,9 +394,7 @@ func (scheduleRunCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (scheduleRunCmd) Help() string {
-	return "A manual run never displaces a scheduled snapshot or backup.\n\n" +
-		"While Proxmox' service pvestatd is stopped, backup runs might miss changes to a guest's configuration until " +
-		"that guest next starts."
+	return "A manual run never displaces a scheduled snapshot or backup."
 }
 
 func (cmd scheduleRunCmd) Run(e *env, c *api.Client) error {

@@ -19,10 +19,6 @@ type secondFactorCmds struct {
 
 type secondFactorListCmd struct{}
 
-func (secondFactorListCmd) examples() []example {
-	return []example{{line: "pmsapp second-factor list"}}
-}
-
 // secondFactors is the result of the command `pmsapp second-factor list`.
 type secondFactors struct {
 	Required bool       `json:"required"`

@@ -25,8 +25,8 @@ type recoveryCodes struct {
 
 // Help implements kong.HelpProvider.
 func (secondFactorEnrolCmd) Help() string {
-	return "After five wrong codes of an authenticator app, the wait doubles each time, up to an hour. Codes are " +
-		"counted for each user, from all addresses together. A recovery code or a new password ends the wait."
+	return "After five wrong codes of an authenticator app, the wait doubles each time, up to an hour. A recovery " +
+		"code or a new password ends the wait."
 }
 
 func (cmd secondFactorEnrolCmd) Run(e *env) error {

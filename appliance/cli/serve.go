@@ -2,10 +2,6 @@ package cli
 
 type serveCmd struct{}
 
-func (serveCmd) examples() []example {
-	return []example{{line: "pmsapp serve"}}
-}
-
 // Help implements kong.HelpProvider.
 func (serveCmd) Help() string {
 	return "A storage node that does not run as root needs CAP_NET_ADMIN and CAP_NET_RAW for the virtual address, " +

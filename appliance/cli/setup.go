@@ -20,10 +20,6 @@ type setupCmd struct {
 	Service string `help:"Enable and start this systemd service at the end. By default pmsapp.service, if it is installed; none runs the node in this terminal instead." placeholder:"UNIT"`
 }
 
-func (setupCmd) examples() []example {
-	return []example{{line: "pmsapp setup"}}
-}
-
 const (
 	// nodeService runs a node, with the configuration file usualConfig. Packages and docs/INSTALL.md install it.
 	nodeService = "pmsapp.service"

@@ -35,10 +35,6 @@ type shareCmd struct {
 
 type shareListCmd struct{}
 
-func (shareListCmd) examples() []example {
-	return []example{{line: "pmsapp share list"}}
-}
-
 func (shareListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		all, err := c.Shares(e.ctx)
@@ -278,9 +274,5 @@ func (cmd shareUnexportCmd) Run(e *env) error {
 }
 
 type shareDisableCmd struct{}
-
-func (shareDisableCmd) examples() []example {
-	return []example{{line: "pmsapp share disable"}}
-}
 
 func (shareDisableCmd) Run(e *env) error { return e.setNFS(api.SetNFS{On: new(false)}) }

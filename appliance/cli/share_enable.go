@@ -13,10 +13,6 @@ type shareEnableCmd struct {
 	Port int `help:"The port. Without it: the one that nodes use already, or 2049." placeholder:"2049"`
 }
 
-func (shareEnableCmd) examples() []example {
-	return []example{{line: "pmsapp share enable"}}
-}
-
 func (cmd shareEnableCmd) Run(e *env) error {
 	return e.setNFS(api.SetNFS{On: new(true), Port: cmd.Port})
 }

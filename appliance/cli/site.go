@@ -22,10 +22,6 @@ type siteCmds struct {
 
 type siteExportCmd struct{}
 
-func (siteExportCmd) examples() []example {
-	return []example{{line: "pmsapp site export"}}
-}
-
 func (siteExportCmd) Run(e *env) error {
 	site, err := e.describeSite()
 	if err != nil {

@@ -300,8 +300,7 @@ func (snapshotDeleteCmd) examples() []example {
 // Help implements kong.HelpProvider.
 func (snapshotDeleteCmd) Help() string {
 	return "Up to 1 GiB of deleted snapshots stays allocated for reuse. It becomes free when no snapshot has been " +
-		"made for two hours, or when the pool is 75 % full. In a pool on a whole disk, deleting a snapshot other " +
-		"than the oldest might free little until some other space is free."
+		"made for two hours, or when the pool is 75 % full."
 }
 
 func (cmd snapshotDeleteCmd) Run(e *env, c *api.Client) error {

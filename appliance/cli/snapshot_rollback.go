@@ -31,9 +31,8 @@ func (snapshotRestoreCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (snapshotRestoreCmd) Help() string {
-	return "If other volumes fill the pool during a rollback, the rollback waits, and pmsapp status says what to " +
-		"delete. A Proxmox disk that was enlarged after the snapshot stays enlarged after a rollback. Proxmox shows " +
-		"that size once you run qm disk rescan.\n\n" +
+	return "A Proxmox disk that was enlarged after the snapshot stays enlarged after a rollback. Proxmox shows that " +
+		"size once you run qm disk rescan.\n\n" +
 		"A restore of files changes nothing if a client has locked one of the files, or if there is too little " +
 		"space. The share needs at least enough space for the largest file, which is copied before it replaces the " +
 		"current one. Unreadable files, and files that clients change during the restore, are skipped and named."

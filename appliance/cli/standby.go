@@ -26,10 +26,6 @@ type standbyCmds struct {
 
 type standbyShowCmd struct{}
 
-func (standbyShowCmd) examples() []example {
-	return []example{{line: "pmsapp standby show"}}
-}
-
 func (standbyShowCmd) Run(e *env, c *api.Client) error {
 	s, err := c.Standby(e.ctx)
 	if err != nil {
@@ -193,10 +189,6 @@ func showStandbyStatus(w io.Writer, s *api.Standby) {
 
 type standbyConfirmCmd struct{}
 
-func (standbyConfirmCmd) examples() []example {
-	return []example{{line: "pmsapp standby confirm"}}
-}
-
 func (cmd standbyConfirmCmd) Run(e *env) error {
 	if err := e.confirmIrreversible("if the other site serves the same volumes, guests will write at both, "+
 		"and one site's writes will be lost", "Is this site the only primary?", nil); err != nil {
@@ -232,10 +224,6 @@ func (cmd standbyDeleteCmd) Run(e *env) error {
 }
 
 type standbyRemoveCmd struct{}
-
-func (standbyRemoveCmd) examples() []example {
-	return []example{{line: "pmsapp standby remove"}}
-}
 
 func (cmd standbyRemoveCmd) Run(e *env, c *api.Client) error {
 	if err := c.RemoveStandby(e.ctx); err != nil {

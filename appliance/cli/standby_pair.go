@@ -53,10 +53,10 @@ func (standbyPairCmd) examples() []example {
 // Help implements kong.HelpProvider.
 func (standbyPairCmd) Help() string {
 	return "With --yes, volumes that the primary has, too, are overwritten.\n\n" +
-		"The primary keeps up to three snapshots of each volume for the standby. They expire if the standby " +
-		"does not connect for 14 days, and a full pool deletes them first. Without these snapshots, the next " +
-		"copy has to read the whole volume at both sites. At the standby, a copied volume is named standby-ID, " +
-		"and gets its real name at the promotion. If another volume there already has that name, rename it."
+		"The primary keeps up to three snapshots of each volume for the standby. They expire if the standby does not " +
+		"connect for 14 days, and a full pool deletes them first. At the standby, a copied volume is named " +
+		"standby-ID, and gets its real name at the promotion. If another volume there already has that name, rename " +
+		"it."
 }
 
 func (cmd standbyPairCmd) Run(e *env) error {

@@ -13,10 +13,6 @@ type supportCmd struct {
 	File string `arg:"" optional:"" help:"Where to write it; by default pmsapp-support-TIME.zip here." type:"path"`
 }
 
-func (supportCmd) examples() []example {
-	return []example{{line: "pmsapp support"}}
-}
-
 func (cmd supportCmd) Run(e *env) error {
 	if cmd.File == "" {
 		cmd.File = "pmsapp-support-" + time.Now().Format("20060102-150405") + ".zip"

@@ -23,10 +23,6 @@ type taskCmds struct {
 
 type taskListCmd struct{}
 
-func (taskListCmd) examples() []example {
-	return []example{{line: "pmsapp task list"}}
-}
-
 func (taskListCmd) Run(e *env, c *api.Client) error {
 	all, err := c.AllTasks(e.ctx)
 	if err != nil {

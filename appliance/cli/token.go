@@ -19,10 +19,6 @@ type tokenCmds struct {
 
 type tokenListCmd struct{}
 
-func (tokenListCmd) examples() []example {
-	return []example{{line: "pmsapp token list"}}
-}
-
 func (tokenListCmd) Run(e *env, c *api.Client) error {
 	all, err := c.Tokens(e.ctx)
 	if err != nil {

@@ -33,9 +33,7 @@ func (tokenSetCmd) examples() []example {
 // Help implements kong.HelpProvider.
 func (tokenSetCmd) Help() string {
 	return "The quota counts all volumes with the token's prefix, whoever has created them. Snapshots and the trash " +
-		"do not count. A plugin can neither exceed the limit of over-subscription nor delete scheduled snapshots. " +
-		"When a plugin locks snapshots, their volumes and the locked volumes in the trash must together fit into the " +
-		"quota.\n\n" +
+		"do not count. A plugin can neither exceed the limit of over-subscription nor delete scheduled snapshots.\n\n" +
 		"A plugin can map volumes to hosts whose names begin with its prefix, and to the hosts in its token's list. " +
 		"While that list is empty, it can also use hosts that no other owner uses."
 }

@@ -19,10 +19,6 @@ type topCmd struct {
 	Count int           `help:"Exit after this many tables; 0: run until it is interrupted." default:"0"`
 }
 
-func (topCmd) examples() []example {
-	return []example{{line: "pmsapp top"}}
-}
-
 // Run prints the I/O rates of all volumes at the interval of --every. While the cluster has no leader, Run waits for
 // one.
 func (cmd topCmd) Run(e *env) error {

@@ -23,10 +23,6 @@ type tuneCmd struct {
 
 type tuneShowCmd struct{}
 
-func (tuneShowCmd) examples() []example {
-	return []example{{line: "pmsapp tune show"}}
-}
-
 func (tuneShowCmd) Run(e *env, c *api.Client) error {
 	t, err := c.Tunables(e.ctx)
 	if err != nil {

@@ -13,10 +13,6 @@ type tuneForecastCmd struct {
 	Profile string `help:"As if all hosts were of this kind." placeholder:"NAME"`
 }
 
-func (tuneForecastCmd) examples() []example {
-	return []example{{line: "pmsapp tune forecast"}}
-}
-
 func (cmd tuneForecastCmd) Run(e *env, c *api.Client) error {
 	f, err := c.Forecast(e.ctx, cmd.Profile)
 	if err != nil {

@@ -21,18 +21,12 @@ type unlockCmd struct {
 	Service bool   `help:"Be the service pmsapp-unlock, whose socket is standard input." hidden:""`
 }
 
-func (unlockCmd) examples() []example {
-	return []example{{line: "pmsapp unlock"}}
-}
-
 // Help implements kong.HelpProvider.
 func (unlockCmd) Help() string {
-	return "Nodes with encrypted disks unlock each other. Run this as root on the machine of a node that starts " +
-		"without the others. The node then goes on by itself. On a node that is unlocked, --sheet adds the key " +
-		"of another sheet, for a pool that needs it.\n\n" +
-		"A node might ask for a certain key ID, for example after its system disk was restored. Then use the " +
-		"sheet with that ID, or let the node join again with pmsapp join --reinstalled. The appliance's console " +
-		"has an American keyboard layout, but also understands a key that is typed on a European keyboard."
+	return "Run this as root on the machine of a node that starts without the others. The node then goes on by " +
+		"itself. On a node that is unlocked, --sheet adds the key of another sheet, for a pool that needs it.\n\n" +
+		"A node might ask for a certain key ID, for example after its system disk was restored. Then use the sheet " +
+		"with that ID, or let the node join again with pmsapp join --reinstalled."
 }
 
 func (cmd unlockCmd) Run(e *env) error {

@@ -18,10 +18,6 @@ type upsCmds struct {
 
 type upsListCmd struct{}
 
-func (upsListCmd) examples() []example {
-	return []example{{line: "pmsapp ups list"}}
-}
-
 func (upsListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error { return e.showUPS(c.UPS(e.ctx)) })
 }
@@ -45,8 +41,7 @@ func (upsSetCmd) examples() []example {
 // Help implements kong.HelpProvider.
 func (upsSetCmd) Help() string {
 	return "If all nodes share one UPS, new nodes inherit that setting.\n\n" +
-		"In NUT's file upsd.users, write a # in the password as \\#. NUT 2.8 also accepts \"upsmon secondary\" " +
-		"there for \"upsmon slave\"."
+		"In NUT's file upsd.users, write a # in the password as \\#."
 }
 
 func (cmd upsSetCmd) Run(e *env) error {
@@ -79,10 +74,6 @@ func (upsRemoveCmd) examples() []example {
 }
 
 type upsResetCmd struct{ upsRemovalFlags }
-
-func (upsResetCmd) examples() []example {
-	return []example{{line: "pmsapp ups reset"}}
-}
 
 func (cmd upsRemoveCmd) Run(e *env) error { return cmd.remove(e, api.RemoveUPSQuery{Node: cmd.Node}) }
 

@@ -21,10 +21,6 @@ type userCmds struct {
 
 type userListCmd struct{}
 
-func (userListCmd) examples() []example {
-	return []example{{line: "pmsapp user list"}}
-}
-
 func (userListCmd) Run(e *env, c *api.Client) error {
 	all, err := c.Users(e.ctx)
 	if err != nil {

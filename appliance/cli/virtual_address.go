@@ -21,10 +21,6 @@ type virtualAddressCmds struct {
 
 type virtualAddressShowCmd struct{}
 
-func (virtualAddressShowCmd) examples() []example {
-	return []example{{line: "pmsapp virtual-address show"}}
-}
-
 func (virtualAddressShowCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error { return e.showVirtualAddress(c.VirtualAddress(e.ctx)) })
 }
@@ -58,21 +54,9 @@ type dropAddressFlags struct {
 
 type virtualAddressFinishCmd struct{ dropAddressFlags }
 
-func (virtualAddressFinishCmd) examples() []example {
-	return []example{{line: "pmsapp virtual-address finish"}}
-}
-
 type virtualAddressCancelCmd struct{ dropAddressFlags }
 
-func (virtualAddressCancelCmd) examples() []example {
-	return []example{{line: "pmsapp virtual-address cancel"}}
-}
-
 type virtualAddressResetCmd struct{ dropAddressFlags }
-
-func (virtualAddressResetCmd) examples() []example {
-	return []example{{line: "pmsapp virtual-address reset"}}
-}
 
 func (cmd virtualAddressFinishCmd) Run(e *env) error {
 	return cmd.drop(e, (*api.Client).FinishVirtualAddress)

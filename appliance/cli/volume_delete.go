@@ -22,11 +22,6 @@ func (volumeDeleteCmd) examples() []example {
 	return []example{{line: "pmsapp volume delete vm1"}}
 }
 
-// Help implements kong.HelpProvider.
-func (volumeDeleteCmd) Help() string {
-	return "A volume that was created with --scratch skips the trash, unless it has a locked snapshot."
-}
-
 func (cmd volumeDeleteCmd) Run(e *env) error {
 	if cmd.Purge && !e.Yes && e.promptTerminal() == nil {
 		return errPurge(cmd.Volume)

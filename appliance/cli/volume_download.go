@@ -44,10 +44,8 @@ type downloaded struct {
 
 // Help implements kong.HelpProvider.
 func (volumeDownloadCmd) Help() string {
-	return "A repeated download also gets the writes that were made since the interruption. To give a download " +
-		"up, remove the directory FILE.partial. The download's snapshot expires after a week. A volume with " +
-		"sectors of 4096 bytes needs the format raw or qcow2, and a guest with that sector size. ESXi might " +
-		"refuse a VMDK over 2 TiB."
+	return "To give a download up, remove the directory FILE.partial. A volume with sectors of 4096 bytes needs the " +
+		"format raw or qcow2, and a guest with that sector size. ESXi might refuse a VMDK over 2 TiB."
 }
 
 func (cmd volumeDownloadCmd) Run(e *env) error {

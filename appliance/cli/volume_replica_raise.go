@@ -14,10 +14,6 @@ type replicaRaiseCmd struct {
 	OverSubscribe bool `help:"Provision more than volumes.over_subscription allows."`
 }
 
-func (replicaRaiseCmd) examples() []example {
-	return []example{{line: "pmsapp volume replica raise"}}
-}
-
 // raised is what `volume replica raise` prints with --json.
 type raised struct {
 	Volumes []string `json:"volumes"` // those that have got a replica

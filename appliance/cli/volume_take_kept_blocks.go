@@ -17,12 +17,11 @@ func (volumeTakeKeptBlocksCmd) examples() []example {
 }
 
 func (volumeTakeKeptBlocksCmd) Help() string {
-	return "A replica that was away may have blocks that no other replica can read. They are repaired from there if " +
-		"it is certain that nobody has written them since. Otherwise the snapshot kept-ID keeps that version, and " +
-		"hosts get errors until you decide. The kept version may lack later writes, so check the guest's file " +
-		"system afterwards. Blocks that can be read are never overwritten.\n\n" +
-		"The snapshot expires a day after its blocks are taken, overwritten, or accepted as lost, unless you " +
-		"rename it."
+	return "A replica that was away may have blocks that no other replica can read. If they might be outdated, the " +
+		"snapshot kept-ID keeps them, and hosts get errors until you decide. The kept version may lack later writes, " +
+		"so check the guest's file system afterwards. Blocks that can be read are never overwritten.\n\n" +
+		"The snapshot expires a day after its blocks are taken, overwritten, or accepted as lost, unless you rename " +
+		"it."
 }
 
 func (cmd volumeTakeKeptBlocksCmd) Run(e *env, c *api.Client) error {

@@ -39,7 +39,6 @@ var unsized = map[string]string{
 	"check.checkStateDir":         "it is about the state directory",
 	"cli.Help":                    "it is help",
 	"cli.describePairPlan":        "it shows figures, and refuses nothing",
-	"cli.examples":                "it is help",
 	"cli.fewerCopiesHelp":         "it is help",
 	"cli.showCapacities":          "it shows figures, and refuses nothing",
 	"cli.waitsFor":                "a node that is offline may have the space, so the advice is to start it",

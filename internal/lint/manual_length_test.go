@@ -3,17 +3,14 @@ package lint
 import (
 	"io/fs"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
 )
 
-// maxManualWords keeps the manual short enough to be read.
-const maxManualWords = 42_000
-
-// generatedPages are references that are made from the code, so they do not count.
-var generatedPages = []string{"API.md", "CLI.md", "CONFIGURATION.md", "EVENTS.md", "PROMETHEUS.md"}
+// maxManualWords keeps the manual short enough to be read. The generated pages count, too, and CLI.md has the help of
+// all commands, so moving a text gains nothing.
+const maxManualWords = 75_000
 
 // countManualWords counts the words of the pages in the top directory, as `wc -w` does.
 func countManualWords(t *testing.T, docs fs.FS) int {
@@ -27,10 +24,6 @@ func countManualWords(t *testing.T, docs fs.FS) int {
 	words := 0
 
 	for _, page := range pages {
-		if slices.Contains(generatedPages, page) {
-			continue
-		}
-
 		text, err := fs.ReadFile(docs, page)
 		if err != nil {
 			t.Fatal(err)
@@ -45,12 +38,13 @@ func countManualWords(t *testing.T, docs fs.FS) int {
 func TestManualStaysWithinItsWordLimit(t *testing.T) {
 	words := countManualWords(t, os.DirFS("../../docs"))
 	if words > maxManualWords {
-		t.Errorf("the manual has %d words, want at most %d. Do not shorten sentences: remove a fact that stands "+
-			"twice, or move a whole corner case into the help of its command or warning", words, maxManualWords)
+		t.Errorf("the manual and the help have %d words, want at most %d. Do not shorten sentences: remove a fact "+
+			"that stands twice, an explanation of internals, or a corner case that the program explains when it "+
+			"happens", words, maxManualWords)
 	}
 }
 
-func TestWordCountSkipsGeneratedPagesAndThoseForDevelopers(t *testing.T) {
+func TestWordCountIncludesTheHelpButNoPageForDevelopers(t *testing.T) {
 	docs := fstest.MapFS{
 		"INSTALL.md":     {Data: []byte("# Install\n\n    pmsapp  setup\n")},
 		"POWER.md":       {Data: []byte("Switch it\non.")},
@@ -58,7 +52,7 @@ func TestWordCountSkipsGeneratedPagesAndThoseForDevelopers(t *testing.T) {
 		"dev/TESTING.md": {Data: []byte("All tests")},
 	}
 
-	if words := countManualWords(t, docs); words != 7 {
-		t.Errorf("counted %d words, want the 7 of INSTALL.md and POWER.md", words)
+	if words := countManualWords(t, docs); words != 9 {
+		t.Errorf("counted %d words, want the 9 of INSTALL.md, POWER.md and CLI.md", words)
 	}
 }

@@ -71,7 +71,8 @@ func (s *site) compareWithAligned(ctx context.Context, lun *load.Disk, c load.Ca
 	return expectContent(lun, want)
 }
 
-// contents gives each run other bytes, so that a lost write is noticed.
+// contents generates the bytes that the runs write. They differ from run to run, so that a lost write cannot hide
+// behind the same bytes of an earlier run.
 var contents = rand.NewChaCha8([32]byte{})
 
 // runWithNewContent returns the rate of a case, and the flushes for each write. A stream goes once over the LUN.

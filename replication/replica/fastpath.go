@@ -28,9 +28,9 @@ type fastCommand struct {
 	begun     bool                           // Session.beginCommand has succeeded
 	holdsUse  bool                           // it holds the use lock of job.r, shared
 	at        vfs.Location                   // where the bytes are
-	sums      [maxFastRead / sumBlock]uint32 // the checksums that peek has found
+	sums      [maxFastRead / sumBlock]uint32 // the checksums that a read expects, or those of a write
 	flushWait groupcommit.AsyncWaiter        // its place among the writes that wait for a flush
-	recorded  checksum.RecordedAhead         // where the checksum log has a write
+	writeSums checksum.WriteSums
 	fastRead
 }
 
@@ -142,19 +142,20 @@ func (k *fastCommand) locate(in *replica) (ok bool) {
 	return ok && k.at.File.IsDirect(c.Data)
 }
 
-// peekChecksums gets the checksums of the command's range in a replica. It returns false if it would have to wait for
-// them.
+// peekChecksums gets the checksums of a read's range in a replica. It returns false if it would have to wait for them.
 func (k *fastCommand) peekChecksums(in *replica) bool {
 	c := k.job.c
-	// A write has to find its page in memory, or it would wait for the disk to change it.
-	var recent *checksum.LeafCache
-	if !k.writes() {
-		recent = k.job.s.node.leafCache()
-	}
-	err := in.sums.Peek(c.Off/sumBlock, k.sums[:c.Len/sumBlock], recent)
+
+	return k.wasCached(in.sums.Peek(c.Off/sumBlock, k.sums[:c.Len/sumBlock], k.job.s.node.leafCache()))
+}
+
+// wasCached reports whether a non-blocking access to checksums has succeeded. If the kernel has no such access, the
+// replica stops using the fast path.
+func (k *fastCommand) wasCached(err error) bool {
 	if errors.Is(err, errors.ErrUnsupported) {
 		k.job.r.noFastPath.Store(true)
 	}
+
 	return err == nil
 }
 

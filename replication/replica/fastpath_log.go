@@ -69,11 +69,16 @@ func (w *fastLog) begin() (ok bool) {
 		return false
 	}
 
-	if w.io, ok = r.sums.BeginLogWrite(); !ok {
+	ios := r.sums.BeginLogWrite()
+	if len(ios) == 0 {
 		return false
 	}
 
-	if w.at, ok = vfs.Locate(r.data, w.io.Off, int64(len(w.io.Data))); !ok {
+	if len(ios) == 1 {
+		w.io = ios[0]
+		w.at, ok = vfs.Locate(r.data, w.io.Off, int64(len(w.io.Data)))
+	}
+	if !ok {
 		r.sums.EndLogWrite(false)
 	}
 

@@ -4,7 +4,6 @@ import (
 	"syscall"
 
 	"github.com/pmsapp/pmsapp/internal/ioloop"
-	"github.com/pmsapp/pmsapp/replication/replica/checksum"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 )
 
@@ -39,8 +38,8 @@ func (k *fastCommand) beginWrite() fastRoute {
 func (k *fastCommand) recordAhead() {
 	c, r := k.job.c, k.job.r
 
-	k.recorded = r.sums.RecordAhead(c.Off/sumBlock, c.Data)
-	if k.recorded != (checksum.RecordedAhead{}) {
+	k.writeSums = r.sums.Sum(c.Off/sumBlock, c.Data, k.sums[:])
+	if r.sums.RecordAhead(&k.writeSums) {
 		r.fastLog.request(k.loop, nil)
 	}
 }
@@ -52,12 +51,23 @@ func (r *replica) isMoving() bool { return r.tracker.Load() != nil || r.changeMa
 // its checksums are in the page cache, and otherwise on a goroutine.
 func (k *fastCommand) endWrite() {
 	c, r := k.job.c, k.job.r
-	if k.request.Result == c.Len && k.peekChecksums(r) {
-		k.afterWrite(nil)
+	if k.request.Result != c.Len { // The write may have to be repeated.
+		k.continueOffLoop(func() {
+			err := k.writeOutcome()
+			k.leaveData()
+			k.afterChecksums(r.putChecksums(c, &k.writeSums, err))
+		})
+
 		return
 	}
-	// The write may have to be repeated, or its checksums have to be read from the disk.
-	k.continueOffLoop(func() { k.afterWrite(k.writeOutcome()) })
+
+	k.leaveData()
+	if k.wasCached(r.sums.TryPutSums(&k.writeSums)) {
+		k.afterChecksums(nil)
+		return
+	}
+
+	k.continueOffLoop(func() { k.afterChecksums(r.putChecksums(c, &k.writeSums, nil)) })
 }
 
 // writeOutcome returns the outcome of the kernel's write. It repeats one that was refused, or done only in part. It
@@ -73,15 +83,23 @@ func (k *fastCommand) writeOutcome() error {
 	return k.at.Failure("write", result)
 }
 
-// afterWrite runs when the data was written, or has failed with err. It updates the checksums, and queues the write for
-// the next flush. A write that has failed, or needs no flush (peer.Command.Volatile), is answered at once.
-func (k *fastCommand) afterWrite(err error) {
+// leaveData is called when the write no longer changes the data, whether it has succeeded or not.
+func (k *fastCommand) leaveData() {
 	c, r := k.job.c, k.job.r
+
 	k.at.Touch()
 	k.at.Release()
 	k.at = vfs.Location{}
+
 	r.tracker.Load().wrote(fileData, c.Off, c.Len) // A move may have begun meanwhile.
-	if err = r.wroteBlocks(c, k.recorded, err); err != nil && r.sums.HasLog() {
+	r.cache.EndWrite(r.number, c.Off, c.Len)
+}
+
+// afterChecksums queues the write for the next flush, once its checksums are updated. A write that has failed with err,
+// or needs no flush (peer.Command.Volatile), is answered at once.
+func (k *fastCommand) afterChecksums(err error) {
+	c, r := k.job.c, k.job.r
+	if err != nil && r.sums.HasLog() {
 		_ = r.sync() // The log must not keep the former checksums. A failed write is not on the I/O loop.
 	}
 	if err != nil || c.Volatile {

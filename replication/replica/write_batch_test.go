@@ -36,12 +36,17 @@ type stepFile struct {
 	name  string
 	to    *steps
 	fails map[int64]error
+	// logStart is where the checksum log begins, or 0. Its writes do not count, because they join a batch only if
+	// the disk is fast.
+	logStart int64
 }
 
 func (f *stepFile) SupportsBatch() bool { return true }
 
 func (f *stepFile) DoBatch(q *vfs.AIOQueues, list []vfs.IO) {
-	f.to.add("%s many %d", f.name, len(list))
+	isLog := func(io vfs.IO) bool { return f.logStart > 0 && io.Off >= f.logStart }
+	f.to.add("%s many %d", f.name, len(slices.DeleteFunc(slices.Clone(list), isLog)))
+
 	f.File.(vfs.BatchFile).DoBatch(q, list)
 	for i := range list {
 		f.to.add("%s write %d", f.name, list[i].Off)
@@ -86,7 +91,8 @@ func TestBatch(t *testing.T) {
 	}
 	var l steps
 	data, mapf := r.data, r.bitmapFile
-	r.data = &stepFile{File: data, name: "data", to: &l, fails: map[int64]error{8192: syscall.ENOSPC}}
+	r.data = &stepFile{File: data, name: "data", to: &l, logStart: spec.Size,
+		fails: map[int64]error{8192: syscall.ENOSPC}}
 	r.bitmapFile = &stepFile{File: mapf, name: "map", to: &l}
 	plain, marked := []int64{4096, 8192, 65536}, []int64{3 << 20, 3<<20 + 4096, 7 << 20}
 	var ends sync.WaitGroup
@@ -165,7 +171,7 @@ func TestLongBatches(t *testing.T) {
 	rand.NewChaCha8([32]byte{}).Read(want)
 	var l steps
 	data := r.data
-	r.data = &stepFile{File: data, name: "data", to: &l}
+	r.data = &stepFile{File: data, name: "data", to: &l, logStart: spec.Size}
 	r.batches.hold()
 	var long []chan error
 	for off := int64(0); off < writes*maxBatched; off += maxBatched {

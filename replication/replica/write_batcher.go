@@ -232,7 +232,7 @@ func (b *batcher) newBatchLocked() *writeBatch {
 func (b *batcher) put(x *writeBatch) {
 	clear(x.writes)
 	clear(x.ios)
-	*x = writeBatch{writes: x.writes[:0], waiting: x.waiting[:0], round: x.round[:0], ios: x.ios[:0]}
+	*x = writeBatch{writes: x.writes[:0], waiting: x.waiting[:0], round: x.round[:0], ios: x.ios[:0], sums: x.sums}
 
 	b.mu.Lock()
 	b.unused = append(b.unused, x)

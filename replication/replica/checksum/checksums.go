@@ -64,6 +64,7 @@ const leafLocks = 64
 func New(f vfs.File, spec peer.Spec) *Table {
 	s := &Table{File: f, volume: spec.Volume, size: spec.Size, owner: rand.Uint64() | 1<<63}
 	s.group.Flush = s.flush
+	s.log.writing = make(ioMutex, 1)
 	s.FlushData = func() error { return nil }
 	s.MayHash = func() bool { return false }
 	s.ReportUnverified = func([]peer.Extent) {}
@@ -145,15 +146,12 @@ func (s *Table) store(i int64, l *leaf, state leafState) (isStored bool) {
 
 // Put computes and stores the checksum of each block in data. The parameter first is the block index at which data
 // begins.
-func (s *Table) Put(first int64, data []byte) { s.PutRecorded(first, data, RecordedAhead{}) }
-
-// PutRecorded is Put for a write that may have called RecordAhead.
-func (s *Table) PutRecorded(first int64, data []byte, at RecordedAhead) {
+func (s *Table) Put(first int64, data []byte) {
 	var has summedBlocks
 	for len(data) > 0 {
 		first, data = s.sumNextLeaf(&has, first, data)
 
-		if s.updateLeaf(has.leafPart, &leaf{sums: has.sums}, written) && (at.end == 0 || !s.log.confirm(at)) {
+		if s.updateLeaf(has.leafPart, &leaf{sums: has.sums}, written) {
 			s.record(has.leafPart, &has.sums)
 		}
 	}
@@ -217,20 +215,36 @@ func (s *Table) updateLeaf(part leafPart, next *leaf, why updateCause) (needsRec
 
 // changeLeaf is updateLeaf without its flushes. It changes nothing if it reports that the data has to be flushed first.
 func (s *Table) changeLeaf(part leafPart, next *leaf, why updateCause) (needsRecord, needsFlush bool) {
-	i, from, to := part.leaf, part.from, part.to
-
-	m := s.LeafLock(i)
+	m := s.LeafLock(part.leaf)
 	m.Lock()
 	defer m.Unlock()
 
+	var l loadedLeaf
+	l.state, l.isBlank = s.loadWithState(part.leaf, &l.leaf)
+
+	return s.changeLoadedLeaf(part, &l, next, why)
+}
+
+// loadedLeaf is a leaf as it was read under its lock.
+type loadedLeaf struct {
+	leaf
+
+	state   leafState
+	isBlank bool // it was never written
+}
+
+// changeLoadedLeaf is changeLeaf for a caller that has locked and read the leaf.
+func (s *Table) changeLoadedLeaf(part leafPart, old *loadedLeaf, next *leaf, why updateCause) (needsRecord,
+	needsFlush bool) {
+	i, from, to := part.leaf, part.from, part.to
+	l, state := &old.leaf, old.state
+
 	s.recent.Load().drop(s, i)
 
-	var l leaf
-	state, blank := s.loadWithState(i, &l)
 	changed := state.dropHints(from, to) || state.isOutdated
 
 	for k := from; k < to; k++ {
-		if l.sums[k] != next.sums[k] && why.replaces(&l, k) {
+		if l.sums[k] != next.sums[k] && why.replaces(l, k) {
 			l.sums[k] = next.sums[k]
 			changed = true
 		}
@@ -241,14 +255,14 @@ func (s *Table) changeLeaf(part leafPart, next *leaf, why updateCause) (needsRec
 	switch {
 	case hasUnmarked && why == written:
 		return false, true
-	case blank && l.isEmpty():
+	case old.isBlank && l.isEmpty():
 		s.setState(i, state.ofBlankLeaf())
 
 		return why == failed, false // The write may have been recorded ahead.
 	case hasUnmarked:
-		s.storeWithoutMarks(i, &l, state)
+		s.storeWithoutMarks(i, l, state)
 	case changed:
-		return s.store(i, &l, state), false
+		return s.store(i, l, state), false
 	}
 
 	return true, false

@@ -11,9 +11,14 @@ import "github.com/pmsapp/pmsapp/replication/peer"
 func (s *Table) loadWithState(i int64, l *leaf) (state leafState, blank bool) {
 	blank, _ = s.load(i, l)
 
-	state = s.stateOf(i)
+	return s.applyState(i, l), blank
+}
+
+// applyState is the second half of loadWithState, for a leaf that was just read.
+func (s *Table) applyState(i int64, l *leaf) leafState {
+	state := s.stateOf(i)
 	if state == (leafState{}) {
-		return state, blank
+		return state
 	}
 
 	if state.isOutdated {
@@ -21,7 +26,7 @@ func (s *Table) loadWithState(i int64, l *leaf) (state leafState, blank bool) {
 	}
 	state.hints = state.hints.without(l.corrupt)
 
-	return state, blank
+	return state
 }
 
 // AddHints makes the checksums from off to end hints. It is called before the first read.

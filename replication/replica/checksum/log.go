@@ -1,7 +1,6 @@
 package checksum
 
 import (
-	"cmp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -42,10 +41,10 @@ type checksumLog struct {
 	host  LogHost
 	state atomic.Int32 // a logState; it changes only under writing
 
-	writing   sync.Mutex // held during I/O on the log; it guards the next three fields
-	inFlight  logBatch   // the blocks that are being written
-	header    logHeader  // zero until the log is read or made; it stays when the log is removed
-	isDamaged bool       // a replay has found the log invalid, and it is not removed yet
+	writing   ioMutex   // held during I/O on the log; it guards the next three fields
+	inFlight  logBatch  // the blocks that are being written
+	header    logHeader // zero until the log is read or made; it stays when the log is removed
+	isDamaged bool      // a replay has found the log invalid, and it is not removed yet
 
 	bytes       atomic.Int64 // how much space it takes
 	isGrowthDue atomic.Bool  // the next WriteLog has to grow it, or else to begin a checkpoint
@@ -104,6 +103,9 @@ func (l *checksumLog) setHeader(h logHeader) {
 // LogPosition counts the records of the log.
 type LogPosition uint64
 
+// logRange says where the records of a write are. The zero value says that there are none.
+type logRange struct{ from, end LogPosition }
+
 // position returns the place of a pending record. The caller holds mu.
 func (l *checksumLog) position(i int) LogPosition {
 	return LogPosition(l.next*blockRecords) + LogPosition(i)
@@ -147,37 +149,13 @@ func (s *Table) recordRead(part leafPart, sums *[leafSums]uint32) {
 	s.log.aheadFrom = s.log.position(len(s.log.pending))
 }
 
-// RecordedAhead says where the records of a write are. The zero value says that there are none.
-type RecordedAhead struct{ from, end LogPosition }
-
-// RecordAhead records the checksums of a write of whole blocks that is about to begin, so that the log can be written
-// beside the data. The parameter first is the block index at which data begins. PutRecorded has to follow.
-func (s *Table) RecordAhead(first int64, data []byte) (at RecordedAhead) {
-	var has summedBlocks
-
-	for len(data) > 0 && s.log.state.Load() == logKept {
-		first, data = s.sumNextLeaf(&has, first, data)
-
-		s.log.mu.Lock()
-		at.from = cmp.Or(at.from, s.log.position(len(s.log.pending)))
-		at.end = s.log.append(has.leafPart, &has.sums)
-		s.log.mu.Unlock()
-	}
-
-	if len(data) > 0 {
-		return RecordedAhead{}
-	}
-
-	return at
-}
-
 // confirm is called when the leaves of a write were stored. It has the next flush wait for the write's records. It
-// returns false if these do not count, because a checkpoint or another record may have passed them.
-func (l *checksumLog) confirm(at RecordedAhead) bool {
+// returns false if there are none, or a checkpoint or another record may have passed them.
+func (l *checksumLog) confirm(at logRange) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if at.from < l.aheadFrom {
+	if at.end == 0 || at.from < l.aheadFrom {
 		return false
 	}
 	l.needed = max(l.needed, at.end)

@@ -281,9 +281,10 @@ func TestRecordAheadOfItsWriteIsNotLost(t *testing.T) {
 			m.table.AddHints(0, BlockSize)
 
 			const version = 1<<40 + 1
-			at := m.table.RecordAhead(0, blockOf(version))
+			sums := m.table.Sum(0, blockOf(version), make([]uint32, 1))
+			m.table.RecordAhead(&sums)
 			err = errors.Join(err, between(m))
-			m.table.PutRecorded(0, blockOf(version), at)
+			m.table.PutSums(&sums)
 
 			err = errors.Join(err, m.round(1))
 			m.versions[0] = []uint64{0, version}
@@ -318,7 +319,8 @@ func TestZeroOutlastsTheRecordOfAFailedWrite(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	m.table.RecordAhead(0, blockOf(7))
+	sums := m.table.Sum(0, blockOf(7), make([]uint32, 1))
+	m.table.RecordAhead(&sums)
 	m.table.Forget(0, 1)
 	err := m.flush()
 

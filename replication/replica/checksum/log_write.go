@@ -88,23 +88,23 @@ func (s *Table) WriteLog() error {
 	return nil
 }
 
-// BeginLogWrite is for a caller that must not block. If a single write brings the log up to date, it returns that. The
-// caller carries it out on the data file, and then calls EndLogWrite.
-func (s *Table) BeginLogWrite() (io vfs.IO, ok bool) {
+// BeginLogWrite is for a caller that must not wait for the log. It returns the writes that bring the log up to date, if
+// they can begin now. If there are any, the caller carries them out on the data file, and then calls EndLogWrite.
+func (s *Table) BeginLogWrite() []vfs.IO {
 	if !s.log.writing.TryLock() {
-		return io, false
+		return nil
 	}
 
-	if s.log.state.Load() == logKept && s.planLogWrite() && len(s.log.inFlight.ios) == 1 {
-		return s.log.inFlight.ios[0], true
+	if s.log.state.Load() == logKept && s.planLogWrite() && len(s.log.inFlight.ios) > 0 {
+		return s.log.inFlight.ios
 	}
 
 	s.EndLogWrite(false)
 
-	return io, false
+	return nil
 }
 
-// EndLogWrite ends the write that BeginLogWrite has returned.
+// EndLogWrite ends the writes that BeginLogWrite has returned.
 func (s *Table) EndLogWrite(isWritten bool) {
 	s.finishLogWrite(isWritten)
 	s.log.writing.Unlock()

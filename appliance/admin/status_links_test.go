@@ -39,10 +39,11 @@ func TestLinkWarnings(t *testing.T) {
 		{links.View{BlackHoles: links.Facts{narrowFact(b, a, links.Cluster), narrowFact(a, b, links.Cluster),
 			narrowFact(c, b, links.Cluster)}, AtFault: []ids.Node{b}},
 			"packets of 9000 bytes are lost between node a and node b and from node c to node b, and those of 1500 " +
-				"bytes pass: set the MTU of the switch port, bridge and network card of node b to 9000"},
+				"bytes pass; meanwhile other nodes lead and serve instead of b, if they can; " +
+				"set the MTU of the switch port, bridge and network card of node b to 9000"},
 		{links.View{BlackHoles: links.Facts{narrowFact(b, a, links.Hosts)}},
 			"packets of 9000 bytes are lost from node b to node a in the network for hosts (address.portal), and " +
-				"those of 1500 bytes pass: set the MTU of the switch ports of both nodes"},
+				"those of 1500 bytes pass; set the MTU of the switch ports of both nodes"},
 	} {
 		if got := warned(x.view); len(got) != 1 || !strings.HasPrefix(got[0], x.want) {
 			t.Errorf("the warnings are %q, and one should begin with %q", got, x.want)

@@ -12,13 +12,11 @@ import (
 func TestParserAcceptsEachAdvisedCommand(t *testing.T) {
 	t.Parallel()
 
-	inJSON := regexp.MustCompile(`"pmsapp ([^"]+)"`)
-	values := strings.NewReplacer("SIZE", "1G", " UID", " 1000")
+	values := strings.NewReplacer(" UID", " 1000", "--keep-last N", "--keep-last 5")
 
 	for file, command := range map[string]*regexp.Regexp{
 		"problems.txt": regexp.MustCompile(`(?m): pmsapp (.+)$`), // the next steps
-		"alerts.txt":   inJSON,                                   // the remedies
-		"guidance.txt": inJSON,                                   // the manual steps
+		"commands.txt": regexp.MustCompile(`(?m)^pmsapp (.+)$`),  // all steps and remedies
 	} {
 		golden, err := os.ReadFile("../health/testdata/" + file)
 		if err != nil {

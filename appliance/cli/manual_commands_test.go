@@ -54,7 +54,8 @@ func commandsInPage(source []byte) []manualCommand {
 
 // parse returns the error of the program's parser for the command.
 func (c manualCommand) parse() error {
-	placeholders := map[string]string{"COMMAND": "status", "KIND": "esxi", "DATE": "2027-01-31", "FILE": "cli.go"}
+	placeholders := map[string]string{"COMMAND": "status", "KIND": "esxi", "DATE": "2027-01-31", "FILE": "cli.go",
+		"SIZE": "1G"}
 
 	var args []string
 

@@ -33,15 +33,14 @@ func certificateExpiring(f Facts) []warning.Warning {
 	if f.CertificateEnd.IsZero() || f.CertificateEnd.Sub(f.Now) > warning.ExpiryNotice {
 		return nil
 	}
-	const who, command = "the uploaded certificate", "pmsapp certificate upload FILE"
+	const who = "the uploaded certificate"
 	verb := "expires"
 	if f.Now.After(f.CertificateEnd) {
 		verb = "expired"
 	}
 	summary := verb + " on " + f.CertificateEnd.UTC().Format(time.DateOnly)
 	w := warning.Machine.About(warning.Cluster(), warning.Finding{About: uploadedCertificate,
-		Summary: who + " " + summary, Todo: "upload a renewed one", Command: command})
-	w.Text = who + " " + summary + "; upload a renewed one: " + command
-	w.Brief = warning.NewBrief(summary, "Upload a renewed one.", command).WithSubject(who)
+		Summary: who + " " + summary, Todo: "upload a renewed one", Command: "pmsapp certificate upload FILE"})
+	w.Brief.Who, w.Brief.Summary = who, summary
 	return singleWarning(w)
 }

@@ -45,6 +45,8 @@ func allStates() []troubled {
 				warning.RefusedClients{Clients: []string{"192.0.2.7"}, Rule: "192.0.2.0/24"}),
 			warning.FormerLocks.About(warning.Volume("office"), warning.ShutOutClients{Clients: []string{"192.0.2.7"}}),
 			warning.ShareClock.About(warning.Volume("office"), warning.ShareDate{Date: s.Now.AddDate(10, 0, 0)}),
+			warning.ShareClock.About(warning.Volume("files"),
+				warning.ShareDate{Date: s.Now.AddDate(10, 0, 0), IsExported: true}),
 			warning.UncertainFiles.About(warning.Volume("office"), warning.FileCount{Files: 3}),
 			warning.GuestNotFreezing.About(warning.Volume("vm1"),
 				warning.Guest{ID: "100", Name: "web", Why: "its guest agent does not answer"}),

@@ -87,7 +87,7 @@ func TestNoDeadEnd(t *testing.T) {
 	shows("home-address list", home, "node1")
 	write()
 
-	shows("status", "start it where it reaches this cluster", "pmsapp node rejoin node2")
+	shows("status", "start it where it reaches this node", "pmsapp node rejoin node2")
 	no("node rejoin node2", "does not answer")
 	s.Must(c.Start(1))
 	s.Must(c.Start(2))

@@ -135,8 +135,8 @@ func (s largeSite) awaitAdvice(node, pattern string) (match []string) {
 func (s largeSite) forceQuorum(asked, missing string) string {
 	s.T.Helper()
 
-	advice := s.awaitAdvice(asked, "^Nodes "+missing+" are offline.* make sure that they are off, stop pmsApp on "+
-		`(.*), and force quorum on (\w+): pmsapp (.*)`)
+	advice := s.awaitAdvice(asked, "^Nodes "+missing+" are offline.* make sure that they are switched off. "+
+		`Then stop pmsApp on (.*)\. Then force quorum on (\w+).*: pmsapp (.*)`)
 	others, chosen, command := regexp.MustCompile(`node\d`).FindAllString(advice[0], -1), advice[1], advice[2]
 
 	const wayOn = "make sure that they are switched off; "

@@ -173,7 +173,7 @@ func TestADiskThatKeepsNeedingRepairsIsFailing(t *testing.T) {
 	settled(s.Site)
 	repair(2)
 
-	_, command, _ := strings.Cut(s.awaitWarning("disk-failing", pool, "12 KiB").Text, "bad memory, run ")
+	_, command, _ := strings.Cut(s.awaitWarning("disk-failing", pool, "12 KiB").Text, "end the warning: ")
 	s.awaitMetric(`pmsapp_pool_failing{node="node2",pool="` + pool + `"} 1`)
 	s.run(command)
 	s.awaitEndOf("disk-failing")

@@ -400,7 +400,7 @@ func TestCatalogRestore(t *testing.T) {
 	// A volume that the backup does not have is reported, is left alone, and comes back on request.
 	unknown := func(s api.Status) bool {
 		return slices.ContainsFunc(s.Warnings, func(w string) bool {
-			return strings.Contains(w, "if you need the volume, run pmsapp volume adopt "+late.ID+" --name NAME")
+			return strings.Contains(w, "bring it back: pmsapp volume adopt "+late.ID+" --name NAME")
 		})
 	}
 	if _, err := c.WaitStatus(ctx, "a warning of the volume that is not known", local.Timeout, unknown); err != nil {

@@ -47,7 +47,7 @@ func (s *site) startWithout(dead string) {
 	reason := "its upgrade waits for " + dead
 
 	status := s.awaitStatus("a status that names "+dead, func(status api.Status) bool {
-		return len(status.Warnings) == 1 && strings.Contains(status.Warnings[0], reason+":")
+		return len(status.Warnings) == 1 && strings.Contains(status.Warnings[0], reason+";")
 	})
 	if slices.ContainsFunc(status.Volumes, func(v api.Volume) bool { return v.Served }) || status.Bound {
 		s.t.Errorf("expected neither a served volume nor the virtual address, got %+v", status)

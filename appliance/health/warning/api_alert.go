@@ -34,15 +34,21 @@ func (s Subject) forAPI() api.Subject {
 
 func (w Warning) guidance() *api.Guidance {
 	d := w.Kind.definition()
-	out := &api.Guidance{Effect: w.Effect(), Steps: d.stepsOf(w)}
-	for i, step := range out.Steps {
-		out.Steps[i].Text = w.reworded(step.Text)
-	}
+	out := &api.Guidance{Effect: w.Effect()}
 
 	for _, b := range d.buttonsOf(w) {
 		if b.isShownWith(w) {
 			out.Buttons = append(out.Buttons, api.Button(b))
 		}
+	}
+
+	if !d.isByHand && len(out.Buttons) > 0 {
+		return out
+	}
+
+	for _, s := range w.Steps {
+		text := w.reworded(s.Text) + textIf(len(s.Commands) > 0, ":", ".")
+		out.Steps = append(out.Steps, api.ManualStep{Text: text, Commands: s.Commands})
 	}
 
 	return out

@@ -22,22 +22,6 @@ func NewBrief(summary, do string, command ...string) Brief {
 	return Brief{Summary: summary, Do: do, Command: strings.Join(command, " ")}
 }
 
-// byFirstStep returns a Brief whose advice is the first of the warning's steps.
-func byFirstStep(summary string) Brief { return Brief{Summary: summary} }
-
-// withStep returns a copy of b that advises a step.
-func (b Brief) withStep(s Step) Brief {
-	b.Do = strings.TrimRight(s.Text, ":.") + "."
-	b.Command = strings.Join(s.Commands, " && ")
-
-	return b
-}
-
-// SelfHealing returns the Brief of a problem that the cluster resolves without an admin.
-func SelfHealing(summary string) Brief {
-	return Brief{Summary: summary, Do: "You need not do anything.", SelfHealing: true}
-}
-
 // WithSubject returns a copy of b whose summary gets the given grammatical subject (Brief.Who), in place of the name of
 // the warning's subject.
 func (b Brief) WithSubject(who string) Brief {

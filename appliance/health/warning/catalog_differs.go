@@ -1,8 +1,6 @@
 package warning
 
 import (
-	"fmt"
-
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -10,24 +8,22 @@ import (
 // CatalogDiffers warns that a node's catalog is not the same as that of the others. Its subject is that node. Its alarm
 // is the only record of the difference, and only a comparison ends it (appliance/admin/catalogcheck).
 var CatalogDiffers = declare(declaration[None]{
-	Kind: "catalog-differs", Level: Critical, Delay: 1, View: "nodes", Topic: service, Cases: []Case{
-		{"A node has other settings or files than the rest.", "[Choose a catalog](RECOVERY.md#the-catalogs-differ)."}},
-	brief: func(Subject, None) Brief {
-		return byFirstStep("has another catalog than the other nodes")
-	},
-	text: func(s Subject, _ None) string {
-		return fmt.Sprintf("the catalog of %s differs from that of other nodes; pmsapp catalog compare shows where: "+
-			"see \"The catalogs differ\" in /usr/share/doc/pmsapp/RECOVERY.md", s.Name)
+	Kind: "catalog-differs", Level: Critical, Delay: 1, View: "nodes", Topic: service,
+	Means: "A node has [other settings or files](RECOVERY.md#the-catalogs-differ) than the rest.",
+	describe: func(s Subject, _ None) description {
+		return description{
+			summary: "has another catalog than the other nodes",
+			text:    "the catalog of " + s.Name + " differs from that of other nodes",
+			steps: []Step{
+				advise("See which volumes and files differ", "pmsapp catalog compare"),
+				detail("Find out whether " + s.Name +
+					" has led since they differ. If so, its catalog may be the right one"),
+				step("Keep one of the catalogs: " + seeManual("The catalogs differ", "RECOVERY")),
+			},
+		}
 	},
 	effect:   "Guests may get other files or older data when another node leads.",
 	resolved: "the catalog of %s no longer differs",
-	steps: func(s Subject, _ None) []Step {
-		return []Step{
-			step("See which volumes and files differ:", "pmsapp catalog compare"),
-			step("Find out whether " + s.Name + " has led since they differ. If so, its catalog may be the right one."),
-			step("Keep one of the catalogs, as \"The catalogs differ\" in the manual says."),
-		}
-	},
 })
 
 // HasOddCatalog tells whether a state records that the catalog of a node differs from that of the others.

@@ -7,15 +7,18 @@ import (
 
 // CatalogSheet warns that nobody has confirmed the recovery sheet for the catalog. Its subject is the cluster.
 var CatalogSheet = declare(declaration[None]{
-	Kind: "catalog-sheet", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
-		{"The catalog's recovery sheet is not confirmed.", "`pmsapp catalog sheet`, `pmsapp catalog confirm`."}},
-	brief: func(Subject, None) Brief {
-		return NewBrief("has no confirmed recovery sheet for its catalog",
-			"Print the sheet, keep it in another place, and confirm that.", "pmsapp catalog sheet")
-	},
-	text: func(Subject, None) string {
-		return "the recovery sheet for the catalog is not confirmed, and without it a restore lacks all passwords: " +
-			"print it with pmsapp catalog sheet, keep it in another place, and run pmsapp catalog confirm"
+	Kind: "catalog-sheet", Level: Warn, Delay: 15, View: "nodes", Topic: disks,
+	Means: "The catalog's recovery sheet is not confirmed.",
+	describe: func(Subject, None) description {
+		return description{
+			summary: "has no confirmed recovery sheet for its catalog",
+			text: "the recovery sheet for the catalog is not confirmed, and without it a restore lacks all " +
+				"passwords",
+			steps: []Step{
+				advise("Print the sheet, and keep it in another place", "pmsapp catalog sheet"),
+				step("Then confirm that", "pmsapp catalog confirm"),
+			},
+		}
 	},
 	effect:   stopsNone + "If all system disks are lost, the passwords of hosts have to be set again.",
 	resolved: "the recovery sheet for the catalog needs no confirmation any more",
@@ -34,8 +37,8 @@ type LostSecret struct {
 // LostSecretOf returns the arguments for a secret that a restore lacked.
 func LostSecretOf(missing catalog.MissingSecret) LostSecret { return LostSecret(missing) }
 
-// describe names the secret, and the command that sets it.
-func (a LostSecret) describe() (what, command string) {
+// secret names the secret, and the command that sets it.
+func (a LostSecret) secret() (what, command string) {
 	name, user := humanize.Word(a.Name), humanize.Word(a.User)
 
 	switch a.Kind {
@@ -53,29 +56,25 @@ func (a LostSecret) describe() (what, command string) {
 	return "the password for the UPS of " + a.Name, "pmsapp ups set UPS --node " + name + " --user " + user
 }
 
-// Text says what is missing, and what to do.
-func (a LostSecret) Text() string {
-	what, command := a.describe()
+func (a LostSecret) describe() description {
+	what, command := a.secret()
 
-	return what + " is missing, because the catalog was restored without its key: " + command
+	return description{
+		summary: "lacks " + what,
+		text:    what + " is missing, because the catalog was restored without its key",
+		steps:   []Step{advise("Set it again", command)},
+	}
 }
+
+// Text says what is missing, and what to do.
+func (a LostSecret) Text() string { return a.describe().fullText() }
 
 // SecretMissing warns of a secret that a restore of the catalog lacked. Its subject is the cluster.
 var SecretMissing = declare(declaration[LostSecret]{
-	Kind: "secret-missing", Level: Warn, Delay: 15, Topic: disks, Cases: []Case{
-		{"The catalog was restored without its key.", "Set the named secret again."}},
-	brief: func(_ Subject, a LostSecret) Brief {
-		what, _ := a.describe()
-
-		return byFirstStep("lacks " + what)
-	},
-	text:     func(_ Subject, a LostSecret) string { return a.Text() },
+	Kind: "secret-missing", Level: Warn, Delay: 15, Topic: disks,
+	Means: "A secret has to be set again, because the catalog was restored without its key.", Example: None{},
 	part:     func(a LostSecret) string { return string(a.Kind) + " " + a.Name },
+	describe: func(_ Subject, a LostSecret) description { return a.describe() },
 	effect:   "A host cannot log in without its secret, and a receiver gets no messages.",
 	resolved: "a secret is no longer missing",
-	steps: func(_ Subject, a LostSecret) []Step {
-		what, command := a.describe()
-
-		return []Step{step("Set "+what+" again:", command)}
-	},
 })

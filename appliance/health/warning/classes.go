@@ -12,27 +12,24 @@ type ClassLack struct {
 
 // VolumeClass warns that too few nodes have space for a volume in its class of pools. Its subject is a volume.
 var VolumeClass = declare(declaration[ClassLack]{
-	Kind: "volume-class", Level: Warn, Delay: 5, View: "volumes", Topic: disks, Cases: []Case{
-		{"Too few nodes have space for a volume in its class.", "Add a pool of the class, or name another."}},
+	Kind: "volume-class", Level: Warn, Delay: 5, View: "volumes", Topic: disks,
+	Means: "Too few nodes have space for a volume in its class.", Example: ClassLack{Class: "CLASS"},
 	Worse:    "The volume lacks a replica because of that.",
 	severity: func(a ClassLack) int { return severityIf(a.Short) },
-	brief: func(_ Subject, a ClassLack) Brief {
-		return NewBrief("finds too little space in its class "+a.Class, "Add a disk of that class.",
-			"pmsapp pool add PATH --node NODE --class", a.Class)
-	},
-	text: func(s Subject, a ClassLack) string {
-		what := "cannot get to its class " + a.Class
-		if a.Short {
-			what = "gets no new replica in its class " + a.Class
+	describe: func(s Subject, a ClassLack) description {
+		what := textIf(a.Short, "gets no new replica in", "cannot get to")
+
+		return description{
+			summary: "finds too little space in its class " + a.Class,
+			text: fmt.Sprintf("%s %s its class %s, which has space for %d of its %d replicas", s, what, a.Class,
+				a.Nodes, a.Wanted),
+			steps: []Step{
+				advise("Add a disk of that class", "pmsapp pool add PATH --node NODE --class "+a.Class),
+				step("Or let it use other pools", "pmsapp volume set "+s.Name+" --class any").withRemedy(Remedy{
+					Label: "Allow any class", Path: pathOf("volumes", s) + "/class", Body: Body{"class": "any"},
+					Effect: "The volume stays where it is, and new replicas may be made in pools of any class."}),
+			},
 		}
-		return fmt.Sprintf("%s %s, which has space for %d of its %d replicas: add a pool (pmsapp pool add PATH "+
-			"--node NODE --class %s), or let it use other pools (pmsapp volume set %s --class any)", s, what, a.Nodes,
-			a.Wanted, a.Class, s.Name)
-	},
-	remedy: func(s Subject, _ ClassLack) *Remedy {
-		return &Remedy{Label: "Allow any class", Command: "pmsapp volume set " + s.Name + " --class any",
-			Body: Body{"class": "any"}, Path: pathOf("volumes", s) + "/class",
-			Effect: "The volume stays where it is, and new replicas may be made in pools of any class."}
 	},
 	effect:   stopsNone + "Their data may be on slower disks, or have too few replicas.",
 	resolved: "%s no longer lacks space in its class",

@@ -47,105 +47,89 @@ type Loss struct {
 // dataUnreadable is the kind of DataUnreadable, whose functions cannot refer to their own row.
 const dataUnreadable Kind = "data-unreadable"
 
-const takeCommand = "pmsapp volume take-kept-blocks"
-
 // DataUnreadable warns that no replica can read some ranges of a volume or its snapshots. Its subject is a volume.
 var DataUnreadable = declare(declaration[Loss]{
 	Kind: dataUnreadable, Level: Critical, Delay: 1, View: "volumes", Topic: service,
-	Cases: []Case{{"No replica can read some ranges of a volume or snapshot.",
-		"[Restore them, or accept the loss](RECOVERY.md#data-is-corrupt)."}},
+	Means:    "No replica can [read some ranges](RECOVERY.md#data-is-corrupt) of a volume or snapshot.",
 	Worse:    "The loss doubles.",
 	severity: func(a Loss) int { return max(bits.Len64(uint64(a.Bytes/4096)), 1) },
-	brief:    lossBrief,
-	text:     lossText,
-	remedy: func(s Subject, a Loss) *Remedy {
-		if a.Where == LossUnlocated {
-			return &Remedy{Label: "Scrub the volume", Effect: "All replicas are read, to find the unreadable ranges.",
-				Command: "pmsapp volume scrub " + s.Name, Path: pathOf("volumes", s) + "/scrub", Body: Body{}}
-		}
-
-		r := acknowledgeRemedy(dataUnreadable, s, "The warning ends, for the volume and its snapshots. The data does "+
-			"not come back, and reading it still fails."+
-			textIf(a.Kept > 0, " Its kept version is deleted after a day.", ""))
-		r.Label = "Accept the loss"
-
-		return r
-	},
+	describe: describeLoss,
+	isByHand: true,
 	effect:   "Whoever reads these bytes gets an I/O error, and backups lack them.",
 	resolved: "the unreadable data of %s is rewritten, deleted or accepted as lost",
 	affects:  func(s Subject, a Loss) []Subject { return snapshotsOf(s.Name, a.Snapshots) },
 	buttons:  func(Subject, Loss) []Button { return []Button{volumeButton(), remedyButton()} },
-	steps:    lossSteps,
 })
 
-func lossBrief(s Subject, a Loss) Brief {
-	if a.MayBeOn != "" {
-		return NewBrief("has data that no working replica can read",
-			"Bring the missing disk back: it may have that data.", "pmsapp status --all")
-	}
-
-	switch a.Where {
-	case LossUnlocated:
-		return NewBrief("had unreadable data in its last scrub", "Scrub it again, to find out what is still lost.",
-			"pmsapp volume scrub", s.Name)
-	case LossInSnapshots:
-		return NewBrief("has snapshots with data that no replica can read",
-			"See what is lost. Then delete these snapshots, or accept the loss.", a.showCommand(s))
-	}
-
-	if a.Kept > 0 {
-		return NewBrief("has data that no replica can read",
-			"Restore it from a backup, or take the kept version, which may be older.", takeCommand, s.Name)
-	}
-
-	return NewBrief("has data that no replica can read",
-		"See what is lost. Then restore it from a backup, or accept the loss.", a.showCommand(s))
-}
-
-func lossText(s Subject, a Loss) string {
-	accept := "or accept the loss with " + acknowledgeCommand(dataUnreadable, s)
-	first := textIf(a.MayBeOn != "", "bring "+a.MayBeOn+" back, which may have that data; otherwise ", "")
+func describeLoss(s Subject, a Loss) description {
 	size := textIf(a.IsApproximate, "up to ", "") + humanize.ExactSize(a.Bytes)
+	d := description{steps: a.steps(s)}
 
 	switch others := len(a.Snapshots) - 1; a.Where {
 	case LossUnlocated:
-		return fmt.Sprintf("the last scrub of %s found data that no replica can read; run pmsapp volume scrub %s to "+
-			"see what is still lost", s, s.Name)
+		d.summary = "had unreadable data in its last scrub"
+		d.text = "the last scrub of " + s.String() + " found data that no replica can read"
 	case LossInSnapshots:
-		return fmt.Sprintf("no replica can read %s of snapshot %s of %s, %s%s; %sdelete %s, %s", size,
-			a.Snapshots[others], s, a.describePlaces(), describeAffected(a.Snapshots[:others]), first,
-			textIf(others > 0, "these snapshots", "it"), accept)
+		d.summary = "has snapshots with data that no replica can read"
+		d.text = fmt.Sprintf("no replica can read %s of snapshot %s of %s, %s%s", size, a.Snapshots[others], s,
+			a.describePlaces(), describeAffected(a.Snapshots[:others]))
+	default:
+		d.summary = "has data that no replica can read"
+		d.text = fmt.Sprintf("no replica can read %s of %s, %s%s", size, s, a.describePlaces(),
+			describeAffected(a.Snapshots))
 	}
 
-	take := textIf(a.Kept > 0, "take the kept version, which may be older, with "+takeCommand+" "+s.Name+", ", "")
+	if a.MayBeOn != "" {
+		d.summary = "has data that no working replica can read"
+		d.text += "; " + a.MayBeOn + " may have that data"
+	}
 
-	return fmt.Sprintf("no replica can read %s of %s, %s%s; %srestore that data from a backup or overwrite it, %s%s",
-		size, s, a.describePlaces(), describeAffected(a.Snapshots), first, take, accept)
+	return d
 }
 
-func lossSteps(s Subject, a Loss) []Step {
-	if a.Where == LossUnlocated {
-		return nil
-	}
-
-	all := []Step{step("See which ranges"+textIf(a.IsShare, " and files", "")+" are lost:", a.showCommand(s))}
+func (a Loss) steps(s Subject) (all []Step) {
+	// The short advice must not give up data that a missing disk may have.
+	next := advise
 	if a.MayBeOn != "" {
-		all = append(all, step("Bring "+a.MayBeOn+" back, if you can. It may have that data."))
-	}
-	if a.Where == LossInVolume {
-		all = append(all,
-			step("If a disk was away and is back, have the ranges read again:", "pmsapp volume scrub "+s.Name),
-			step("Restore the affected files from a backup, or from a snapshot that is intact."))
-	}
-	if a.Kept > 0 {
-		all = append(all, step("Or take the version that a returning replica had. It may lack later writes, so check "+
-			"the files afterwards:", takeCommand+" "+s.Name))
-	}
-	if len(a.Snapshots) > 0 {
-		all = append(all, step("Delete the affected snapshots, unless you need the rest of their data."))
+		next = step
+		all = append(all, advise("Bring the missing disk back first"))
 	}
 
-	return append(all, step("Accept the loss of what you cannot restore:", acknowledgeCommand(dataUnreadable, s)))
+	scrub := "pmsapp volume scrub " + s.Name
+	if a.Where == LossUnlocated {
+		return append(all, next("Scrub it again, to see what is still lost", scrub).withRemedy(Remedy{
+			Label: "Scrub the volume", Path: pathOf("volumes", s) + "/scrub", Body: Body{},
+			Effect: "All replicas are read, to find the unreadable ranges."}))
+	}
+
+	see := next
+	if a.Kept > 0 {
+		see = detail
+	}
+
+	all = append(all, see("See what is lost", a.showCommand(s)))
+	switch {
+	case a.Where == LossInSnapshots:
+		all = append(all, next("Then delete "+textIf(len(a.Snapshots) > 1, "these snapshots", "it")+
+			", or accept the loss"))
+	case a.Kept > 0:
+		all = append(all, next("Restore that data from a backup, or overwrite it"),
+			next("Or take the kept version, which may be older", "pmsapp volume take-kept-blocks "+s.Name),
+			detail("That version may lack later writes, so check the files afterwards"))
+	default:
+		all = append(all, next("Then restore that data from a backup, overwrite it, or accept the loss"))
+	}
+
+	if a.Where == LossInVolume {
+		all = append(all, detail("If a disk was away and is back, have the ranges read again", scrub))
+	}
+	if a.Where == LossInVolume && len(a.Snapshots) > 0 {
+		all = append(all, detail("Delete the affected snapshots, unless you need the rest of their data"))
+	}
+
+	return append(all, acknowledge(step("To accept the loss"), dataUnreadable, s, "Accept the loss",
+		"The warning ends, for the volume and its snapshots. The data does not come back, and reading it still "+
+			"fails."+textIf(a.Kept > 0, " Its kept version is deleted after a day.", "")))
 }
 
 // showCommand returns the command that lists all ranges and files.
@@ -206,16 +190,18 @@ type Mismatch struct {
 // changes none. Its subject is a volume.
 var SnapshotDiffers = declare(declaration[Mismatch]{
 	Kind: "snapshot-differs", Level: Warn, Delay: 1, View: "volumes", Topic: service,
-	Cases: []Case{{"The replicas of a snapshot differ.", "Delete it, and test the nodes' memory."}},
-	part:  func(a Mismatch) string { return a.Snapshot },
-	brief: func(s Subject, a Mismatch) Brief {
-		return NewBrief("has a snapshot whose replicas differ", "Delete that snapshot, and test the nodes' memory.",
-			"pmsapp snapshot delete", humanize.Arguments("", s.Name, a.Snapshot))
-	},
-	text: func(s Subject, a Mismatch) string {
-		return fmt.Sprintf("%s of snapshot %s of %s differ between its replicas, and nobody knows which is right; "+
-			"test the nodes' memory, and run pmsapp snapshot delete %s", humanize.ExactSize(a.Bytes), a.Snapshot, s,
-			humanize.Arguments("", s.Name, a.Snapshot))
+	Means: "The replicas of a snapshot differ.", Example: Mismatch{Snapshot: "SNAPSHOT"},
+	part: func(a Mismatch) string { return a.Snapshot },
+	describe: func(s Subject, a Mismatch) description {
+		return description{
+			summary: "has a snapshot whose replicas differ",
+			text: fmt.Sprintf("%s of snapshot %s of %s differ between its replicas, and nobody knows which is "+
+				"right", humanize.ExactSize(a.Bytes), a.Snapshot, s),
+			steps: []Step{
+				advise("Test the nodes' memory, and delete that snapshot",
+					"pmsapp snapshot delete "+humanize.Arguments("", s.Name, a.Snapshot)),
+			},
+		}
 	},
 	effect:   stopsNone + "A rollback to this snapshot, or a clone of it, may get wrong data.",
 	resolved: "%s no longer has that snapshot with differing replicas",

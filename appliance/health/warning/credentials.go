@@ -38,37 +38,36 @@ const renewalDays = 365
 // CredentialExpiring warns that a token or a trusted certificate is in use, and expires. Its subject is the cluster.
 var CredentialExpiring = declare(declaration[Expiry]{
 	Kind: "credential-expiring", Level: Warn, Delay: 5, Topic: service,
-	Cases: []Case{{"A token that is in use, or a certificate given with `--ca`, expires within 14 days.",
-		"The warning has the command."}},
+	Means: "A token that is in use, or a certificate given with `--ca`, expires within 14 days.", Example: None{},
 	Worse:    "It has expired.",
 	part:     func(a Expiry) string { return string(a.Kind) + " " + a.Name },
 	severity: func(a Expiry) int { return severityIf(a.HasExpired) },
-	brief: func(_ Subject, a Expiry) Brief {
-		do := "Give the cluster the server's new certificate" + a.otherOptions() + "."
-		if a.Kind == Token {
-			do = "Renew it. If no program needs it any more, remove it instead."
-		}
-
-		return NewBrief(a.describeEnd(), do, a.renewCommand()).WithSubject(a.title())
-	},
-	text: func(_ Subject, a Expiry) string {
-		if a.Kind == Token {
-			return fmt.Sprintf("%s is in use, and %s; renew it with %s, or give its program a new one and run pmsapp "+
-				"token remove %s", a.title(), a.describeEnd(), a.renewCommand(), a.Name)
-		}
-
-		return fmt.Sprintf("%s %s; get the server's new one, and run %s%s", a.title(), a.describeEnd(),
-			a.renewCommand(), a.otherOptions())
-	},
-	remedy: func(_ Subject, a Expiry) *Remedy {
+	describe: func(_ Subject, a Expiry) description {
 		if a.Kind != Token {
-			return nil
+			return description{
+				summary: a.describeEnd(),
+				who:     a.title(),
+				text:    a.title() + " " + a.describeEnd(),
+				steps: []Step{
+					advise("Give the cluster the server's new certificate"+a.otherOptions(), a.renewCommand()),
+				},
+			}
 		}
 
-		return &Remedy{Label: "Renew for a year", Command: a.renewCommand(),
-			Effect: "Whoever has the token can use it for a year from now.",
-			Path:   "/v1/access/" + url.PathEscape(a.Name), Body: Body{"valid": renewalDays * 24 * 60 * 60}}
+		return description{
+			summary: a.describeEnd(),
+			who:     a.title(),
+			text:    a.title() + " is in use, and " + a.describeEnd(),
+			steps: []Step{
+				advise("Renew it, if a program still needs it", a.renewCommand()).withRemedy(Remedy{
+					Label: "Renew for a year", Path: "/v1/access/" + url.PathEscape(a.Name),
+					Body:   Body{"valid": renewalDays * 24 * 60 * 60},
+					Effect: "Whoever has the token can use it for a year from now."}),
+				step("Or give its program a new one, and remove it", "pmsapp token remove "+a.Name),
+			},
+		}
 	},
+	isByHand: true,
 	effect: "Running guests go on. After the expiry, what depends on it fails: a plugin that starts guests, " +
 		"a script, backups or notifications.",
 	resolved: "a token or a certificate that was expiring is renewed, or no longer in use",
@@ -81,14 +80,6 @@ var CredentialExpiring = declare(declaration[Expiry]{
 		}
 
 		return nil
-	},
-	steps: func(_ Subject, a Expiry) []Step {
-		if a.Kind == Token {
-			return []Step{step("If no program needs the token any more, remove it:", "pmsapp token remove "+a.Name)}
-		}
-
-		return []Step{step("Get the certificate that signs the server's new one, and give it to the cluster"+
-			a.otherOptions()+":", a.renewCommand())}
 	},
 })
 

@@ -16,27 +16,20 @@ type Of[A any] struct {
 func declare[A any](d declaration[A]) Of[A] {
 	shared := &definition{
 		Row: d.Row, effect: d.effect, resolved: d.resolved, args: reflect.TypeFor[A](),
-		causes: d.causes, affects: d.affects, buttons: d.buttons, steps: d.steps,
+		causes: d.causes, affects: d.affects, buttons: d.buttons, isByHand: d.isByHand,
+		describe: func(s Subject, args any) description { return d.describe(s, args.(A)) },
 	}
 
 	about := func(s Subject, args A) Warning {
-		w := Warning{Kind: d.Kind, Subject: s, Severity: 1, Args: args, Text: d.text(s, args)}
+		x := d.describe(s, args)
+		w := Warning{Kind: d.Kind, Subject: s, Severity: 1, Args: args,
+			Text: x.fullText(), Brief: x.brief(), Steps: x.steps, Remedy: x.remedy()}
 
-		w.Brief = unexplained(d.Kind)
-		if d.brief != nil {
-			w.Brief = d.brief(s, args)
-		}
-		if w.Brief.Do == "" && d.steps != nil {
-			w.Brief = w.Brief.withStep(d.steps(s, args)[0])
-		}
 		if d.part != nil {
 			w.Part = d.part(args)
 		}
 		if d.severity != nil {
 			w.Severity = d.severity(args)
-		}
-		if d.remedy != nil {
-			w.Remedy = d.remedy(s, args)
 		}
 
 		return w
@@ -49,10 +42,12 @@ func declare[A any](d declaration[A]) Of[A] {
 type definition struct {
 	Row
 	effect, resolved string
+	isByHand         bool
 
-	args reflect.Type
+	args     reflect.Type
+	describe func(Subject, any) description
 	// These are the functions of the declaration, which may be nil. Call them with callWithArgs.
-	causes, affects, buttons, steps any
+	causes, affects, buttons any
 }
 
 // hasArgs tells whether a warning has the arguments of its kind. One that was read from an alarm has none.

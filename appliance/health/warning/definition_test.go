@@ -21,7 +21,6 @@ func TestEachDefinitionHasItsFunctions(t *testing.T) {
 			{"causes", d.causes, signature(reflect.TypeFor[ID](), reflect.TypeFor[Dependencies]())},
 			{"affects", d.affects, signature(reflect.TypeFor[Subject]())},
 			{"buttons", d.buttons, signature(reflect.TypeFor[Button]())},
-			{"steps", d.steps, signature(reflect.TypeFor[Step]())},
 		} {
 			if got := reflect.TypeOf(f.function); got != f.want {
 				t.Errorf("the function %s of %s is a %v, want a %v", f.name, d.Kind, got, f.want)
@@ -36,8 +35,8 @@ func TestEachDefinitionHasItsFunctions(t *testing.T) {
 
 func TestFunctionsOfADefinitionGetTheSubjectAndTheArguments(t *testing.T) {
 	kind := declare(declaration[string]{
-		text:    func(Subject, string) string { return "" },
-		affects: func(s Subject, node string) []Subject { return []Subject{s, Node(node)} },
+		describe: func(Subject, string) description { return description{} },
+		affects:  func(s Subject, node string) []Subject { return []Subject{s, Node(node)} },
 	})
 
 	w := kind.About(Node("subject"), "argument")

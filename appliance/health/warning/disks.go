@@ -13,24 +13,20 @@ import (
 
 // PoolUnused warns that a configured pool cannot be used. Its subject is a path in the configuration of a node.
 var PoolUnused = declare(declaration[Report]{
-	Kind: "pool-unused", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
-		{Means: "A path in `pools` is missing, not empty, or a copy."}},
-	brief: func(Subject, Report) Brief {
-		return NewBrief("is configured, but cannot be used",
-			"Mount its disk, or take it out of pmsapp.toml. Then restart the node.")
-	},
-	text: func(s Subject, a Report) string {
-		return s.String() + " is in the configuration, but is not used: " + a.Summary
+	Kind: "pool-unused", Level: Warn, Delay: 15, View: "nodes", Topic: disks,
+	Means: "A path in `pools` is missing, not empty, or a copy.",
+	describe: func(s Subject, a Report) description {
+		return description{
+			summary: "is configured, but cannot be used",
+			text:    fmt.Sprintf("%s is in the configuration, but is not used: %s", s, a.Summary),
+			steps: []Step{
+				briefly("Mount its disk, or take it out of pmsapp.toml. Then restart the node"),
+				restartStep(s.Node),
+			},
+		}
 	},
 	effect:   stopsNone + "The space of that disk is not used.",
 	resolved: "%s is in use, or no longer configured",
-	steps: func(s Subject, _ Report) []Step {
-		return []Step{
-			step("Mount the disk of " + s.Name + " " +
-				"on " + s.Node + `, or take the path out of "pools" in pmsapp.toml there.`),
-			restartStep(s.Node),
-		}
-	},
 })
 
 // Disk says which disk a warning is about.
@@ -56,38 +52,32 @@ func (d Disk) title() string {
 	return fmt.Sprintf("disk %s of %s", d.Name, d.Node)
 }
 
-// todo returns the advice on how to replace the disk, with the CLI commands.
-func (d Disk) todo() string {
-	if len(d.Pools) == 0 {
-		return "it has the node's state directory, so set up another machine, and run pmsapp node replace " +
-			d.Node + " NEW"
-	}
-	if joinedpath.Is(d.Pools[0]) {
-		pool := Pool(d.Pools[0], d.Node)
-
-		return "it is a part of a joined pool, so join new disks, and run " + replaceCommand(pool) +
-			"; or move only its data (/usr/share/doc/pmsapp/NODES.md)"
-	}
-
-	commands := make([]string, len(d.Pools))
-	for i, path := range d.Pools {
-		commands[i] = fmt.Sprintf("pmsapp pool replace %s %s NEW", d.Node, humanize.Word(path))
-	}
-	return "add a new disk, and run " + humanize.Listed(commands, "and")
+// describe describes a disk that has to be replaced.
+func (d Disk) describe(summary, text string) description {
+	return description{summary: summary, who: "disk " + d.Name + " of " + d.Node, text: text, steps: d.replaceSteps()}
 }
 
-// replace returns the Brief of a disk that has to be replaced.
-func (d Disk) replace(summary string) Brief {
-	b := NewBrief(summary, "It is the system disk, so replace the node.", "pmsapp node replace", d.Node, "NEW")
-	if len(d.Pools) > 0 {
-		b = NewBrief(summary, "Add a new disk first, and then replace "+
-			textIf(d.Serial != "", "the one with the serial number "+d.Serial, "this one")+".",
-			"pmsapp pool replace", d.Node, humanize.Word(d.Pools[0]), "NEW")
+func (d Disk) replaceSteps() []Step {
+	if len(d.Pools) == 0 {
+		return []Step{advise("It has the node's state directory, so set up another machine, and replace the node",
+			"pmsapp node replace "+d.Node+" NEW")}
 	}
-	if len(d.Pools) > 0 && joinedpath.Is(d.Pools[0]) {
-		b.Do = "It is a part of a joined pool. Join new disks first, and then replace that pool."
+
+	replaceFirst := replaceCommand(Pool(d.Pools[0], d.Node))
+	if joinedpath.Is(d.Pools[0]) {
+		return []Step{
+			advise("It is a part of a joined pool, so join new disks first, and then replace that pool", replaceFirst),
+			step("Or move only its data (/usr/share/doc/pmsapp/NODES.md)"),
+		}
 	}
-	return b.WithSubject("disk " + d.Name + " of " + d.Node)
+
+	old := textIf(d.Serial != "", "the one with the serial number "+d.Serial, "this one")
+	all := []Step{advise("Add a new disk first, and then replace "+old, replaceFirst)}
+	for _, path := range d.Pools[1:] {
+		all = append(all, step("Replace its next pool, too", replaceCommand(Pool(path, d.Node))))
+	}
+
+	return all
 }
 
 // DiskFailure has the arguments of the warning DiskFailing.
@@ -99,16 +89,18 @@ type DiskFailure struct {
 
 // DiskFailing warns that a disk is failing. Its subject is a node.
 var DiskFailing = declare(declaration[DiskFailure]{
-	Kind: "disk-failing", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
-		{"A disk [reports errors, or keeps needing repairs](METRICS.md#when-a-disk-counts-as-failing).",
-			"`pmsapp pool replace NODE OLD NEW`"}},
+	Kind: "disk-failing", Level: Warn, Delay: 1, View: "nodes", Topic: disks,
+	Means: "A disk [reports errors, or keeps needing repairs](METRICS.md#when-a-disk-counts-as-failing), and has to " +
+		"be replaced.",
 	part: DiskFailure.part,
-	brief: func(_ Subject, a DiskFailure) Brief {
-		return a.replace("is failing")
-	},
-	text: func(_ Subject, a DiskFailure) string {
-		return fmt.Sprintf("%s is failing: %s; %s%s", a.title(), humanize.Listed(a.Faults, "and"), a.todo(),
-			a.otherCause())
+	describe: func(_ Subject, a DiskFailure) description {
+		d := a.describe("is failing", a.title()+" is failing: "+humanize.Listed(a.Faults, "and"))
+		if a.Repairs != nil {
+			d.steps = append(d.steps, step("If you have fixed another cause, such as bad memory, end the warning",
+				"pmsapp warning acknowledge disk-failing"))
+		}
+
+		return d
 	},
 	effect:   noneSoFar + ifDiskDies,
 	resolved: "the warning about a failing disk of %s has ended",
@@ -132,16 +124,15 @@ type Wear struct {
 
 // DiskWorn warns that an SSD is near the end of its rated life. Its subject is a node.
 var DiskWorn = declare(declaration[Wear]{
-	Kind: "disk-worn", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
-		{"An SSD has used 90 % of its rated life.", "`pmsapp pool replace NODE OLD NEW`"}},
+	Kind: "disk-worn", Level: Warn, Delay: 15, View: "nodes", Topic: disks,
+	Means: "An SSD has used 90 % of its rated life.", Example: Wear{Node: "NODE", Pools: []string{"OLD"}},
 	Worse:    "The SSD has used all of its rated life.",
 	part:     Wear.Key,
 	severity: func(a Wear) int { return severityIf(a.Percent >= 100) },
-	brief: func(_ Subject, a Wear) Brief {
-		return a.replace(fmt.Sprintf("has used %d %% of its rated life", a.Percent))
-	},
-	text: func(_ Subject, a Wear) string {
-		return fmt.Sprintf("%s has used %d %% of its rated life; %s", a.title(), a.Percent, a.todo())
+	describe: func(_ Subject, a Wear) description {
+		summary := fmt.Sprintf("has used %d %% of its rated life", a.Percent)
+
+		return a.describe(summary, a.title()+" "+summary)
 	},
 	effect:   noneSoFar + ifDiskDies,
 	resolved: "the warning about a worn disk of %s has ended",
@@ -157,16 +148,14 @@ type WornPair struct {
 
 // DisksWear warns that two mirrored SSDs may wear out at the same time. Its subject is two nodes.
 var DisksWear = declare(declaration[WornPair]{
-	Kind: "disks-wear-together", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
-		{"Two mirrored SSDs are equally worn, by 70 % or more.", "Replace one of them early."}},
+	Kind: "disks-wear-together", Level: Warn, Delay: 15, View: "nodes", Topic: disks,
+	Means: "Two mirrored SSDs are equally worn, by 70 % or more, so one has to be replaced early.", Example: None{},
 	part: func(a WornPair) string { return a.First.Key() + " " + a.Second.Key() },
-	brief: func(_ Subject, a WornPair) Brief {
-		return a.First.replace("is as worn as its mirror on " + a.Second.Node + ", so both may fail together")
-	},
-	text: func(_ Subject, a WornPair) string {
-		return fmt.Sprintf("%s and %s mirror each other, and have used %d %% and %d %% of their rated lives, so they "+
-			"may fail together; replace one early: %s", a.First.title(), a.Second.title(), a.First.Percent,
-			a.Second.Percent, a.First.todo())
+	describe: func(_ Subject, a WornPair) description {
+		return a.First.describe("is as worn as its mirror on "+a.Second.Node+", so both may fail together",
+			fmt.Sprintf("%s and %s mirror each other, and have used %d %% and %d %% of their rated lives, so they "+
+				"may fail together unless the first is replaced early", a.First.title(), a.Second.title(),
+				a.First.Percent, a.Second.Percent))
 	},
 	effect:   noneSoFar + "If both disks die together, the data that only they store is lost.",
 	resolved: "two mirrored disks are no longer equally worn",

@@ -40,9 +40,3 @@ func (a DiskFailure) part() string {
 
 	return a.Key()
 }
-
-// otherCause returns the end of the text: what to do if the disk is not to blame.
-func (a DiskFailure) otherCause() string {
-	return textIf(a.Repairs != nil, "; if you have fixed another cause, such as bad memory, run pmsapp warning "+
-		"acknowledge disk-failing", "")
-}

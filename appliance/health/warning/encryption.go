@@ -32,55 +32,55 @@ type LockFault struct {
 }
 
 // Text says what is wrong with a node, and what to do.
-func (a LockFault) Text(node string) string {
-	what, todo := a.describe(node)
-	return node + " " + what + textIf(a.Summary != "", " ("+a.Summary+")", "") + ": " + todo
+func (a LockFault) Text(node string) string { return describeLockFault(Node(node), a).fullText() }
+
+func describeLockFault(s Subject, a LockFault) description {
+	summary, steps := a.cause()
+
+	return description{
+		summary: summary,
+		text:    s.Name + " " + summary + textIf(a.Summary != "", " ("+a.Summary+")", ""),
+		steps: append(steps, briefly("Keep the recovery sheet at hand, and see what helps", "pmsapp encryption status"),
+			detail("Then have all nodes test their keys", "pmsapp encryption status --check")),
+	}
 }
 
-func (a LockFault) describe(node string) (what, todo string) {
+func (a LockFault) cause() (summary string, steps []Step) {
 	switch a.Problem {
 	case NeedsSheet:
 		return "needs the recovery sheet if its machine restarts now",
-			"keep the sheet at hand until other nodes can unlock it"
+			[]Step{step("Keep the sheet at hand until other nodes can unlock it")}
 	case ServerFails, ServerLink:
 		return "cannot use the key server of " + a.About,
-			"start it, and open its port; a node has pmsapp-tang.socket at TCP 7461"
+			[]Step{step("Start it, and open its port; a node has pmsapp-tang.socket at TCP 7461")}
 	case HeaderFails:
 		if a.About == "" {
 			return "will not open its state after a restart",
-				"make a backup of the catalog now, and let the machine join again with --reinstalled"
+				[]Step{step("Make a backup of the catalog now, and let the machine join again with --reinstalled")}
 		}
-		return "will not open its pool " + a.About + " after a restart",
-			"run pmsapp pool repair " + humanize.Word(a.About) + " on its machine; if that fails, replace the pool " +
-				"before the machine restarts"
+
+		return "will not open its pool " + a.About + " after a restart", []Step{
+			step("Repair it on its machine", "pmsapp pool repair "+humanize.Word(a.About)),
+			step("If that fails, replace the pool before the machine restarts")}
 	case KeyLacking:
-		return "lacks the recovery key", "give it again with pmsapp encryption on"
+		return "lacks the recovery key", []Step{step("Give it again", "pmsapp encryption on")}
 	case NotConverted:
-		return "could not encrypt its state", "remove the cause, and repeat pmsapp encryption on"
+		return "could not encrypt its state", []Step{step("Remove the cause, and try again", "pmsapp encryption on")}
 	case FormerKeyLeft:
-		return "cannot delete its former keys", "remove the cause, and keep the former sheet until then"
+		return "cannot delete its former keys", []Step{step("Remove the cause, and keep the former sheet until then")}
 	case StateTight:
-		return "cannot enlarge its encrypted state", "free some space on its system disk"
+		return "cannot enlarge its encrypted state", []Step{step("Free some space on its system disk")}
 	}
-	return "cannot renew or test the keys for its disks", "remove the cause, and keep the sheet at hand"
+
+	return "cannot renew or test the keys for its disks", []Step{step("Remove the cause, and keep the sheet at hand")}
 }
 
 // Unlocking warns that encrypted disks may stay locked at the next start. Its subject is a node.
 var Unlocking = declare(declaration[LockFault]{
-	Kind: "unlocking", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
-		{Means: "An encrypted node or pool may stay locked at the next start."}},
-	brief: func(s Subject, a LockFault) Brief {
-		what, _ := a.describe(s.Name)
-		return NewBrief(what, "Keep the recovery sheet at hand, and see what helps.", "pmsapp encryption status")
-	},
-	text:     func(s Subject, a LockFault) string { return a.Text(s.Name) },
+	Kind: "unlocking", Level: Warn, Delay: 15, View: "nodes", Topic: disks,
+	Means:    "An encrypted node or pool may stay locked at the next start.",
 	part:     func(a LockFault) string { return strings.TrimSpace(string(a.Problem) + " " + a.About) },
+	describe: describeLockFault,
 	effect:   noneSoFar + "After a restart the node's disks may stay locked, and their replicas unusable.",
 	resolved: "a fault in the unlocking of %s is fixed",
-	steps: func(Subject, LockFault) []Step {
-		return []Step{
-			step("Keep the recovery sheet at hand, and do what the warning says."),
-			step("Then have all nodes test their keys:", "pmsapp encryption status --check"),
-		}
-	},
 })

@@ -1,8 +1,6 @@
 package warning
 
-import (
-	"github.com/pmsapp/pmsapp/internal/humanize"
-)
+import "github.com/pmsapp/pmsapp/internal/humanize"
 
 // FloorWait has the arguments of the warning UpgradeWaits.
 type FloorWait struct {
@@ -22,30 +20,27 @@ func (a FloorWait) Reason() string {
 }
 
 // Advice says how the wait ends.
-func (FloorWait) Advice() string {
-	return "install this release on all nodes, and start them; if one is dead, see \"If a node is dead\" in " +
-		"/usr/share/doc/pmsapp/UPGRADE.md"
+func (a FloorWait) Advice() string { return clauses(a.steps()) }
+
+func (FloorWait) steps() []Step {
+	return []Step{
+		advise("Install this release on all nodes, and start them"),
+		step("If one is dead, " + seeManual("If a node is dead", "UPGRADE")),
+	}
 }
 
 // UpgradeWaits warns that the catalog is below catalog.Floor. Its subject is the cluster.
 var UpgradeWaits = declare(declaration[FloorWait]{
-	Kind: "upgrade-waits", Level: Critical, Delay: 1, View: "nodes", Topic: service, Cases: []Case{
-		{"The catalog is too old for this release.", "[Upgrade all nodes](UPGRADE.md#from-an-older-release)."}},
-	brief: func(_ Subject, a FloorWait) Brief {
-		summary := "waits for a leader that has this release"
+	Kind: "upgrade-waits", Level: Critical, Delay: 1, View: "nodes", Topic: service,
+	Means: "The catalog is [too old for this release](UPGRADE.md#from-an-older-release).",
+	describe: func(_ Subject, a FloorWait) description {
+		awaited := "a leader that has this release"
 		if len(a.Nodes) > 0 {
-			summary = "waits for " + humanize.Names(a.Nodes)
+			awaited = humanize.Names(a.Nodes)
 		}
 
-		return byFirstStep(summary).WithSubject("the upgrade")
+		return description{summary: "waits for " + awaited, who: "the upgrade", text: a.Reason(), steps: a.steps()}
 	},
-	text:     func(_ Subject, a FloorWait) string { return a.Reason() + ": " + a.Advice() },
 	effect:   "Nodes with this release serve nothing until the catalog is upgraded.",
 	resolved: "the catalog is new enough for this release",
-	steps: func(Subject, FloorWait) []Step {
-		return []Step{
-			step("Install this release on all nodes, and start them. The leader then upgrades the catalog."),
-			step("If a node is dead, install the former release again, and remove that node. Then upgrade the others."),
-		}
-	},
 })

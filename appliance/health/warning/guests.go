@@ -2,7 +2,6 @@ package warning
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
@@ -27,43 +26,39 @@ func (g Guest) describe() string {
 
 // GuestPartlyBackedUp warns that some disks of a guest are not backed up. Its subject is a volume.
 var GuestPartlyBackedUp = declare(declaration[Guest]{
-	Kind: "guest-partly-backed-up", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
-		{"Only some disks of a guest are backed up.", "Back up the others, or give them `backup=0`."}},
-	brief: func(_ Subject, a Guest) Brief {
-		return NewBrief("has no backup of "+humanize.Names(a.Disks),
-			"Move each such disk to pmsApp and into a schedule, or give it backup=0 in Proxmox.").WithSubject(
-			a.describe())
-	},
-	text: func(_ Subject, a Guest) string {
-		return fmt.Sprintf("the backups of %s lack %s: move each disk to pmsApp and add it to a schedule, or give it "+
-			"backup=0 in Proxmox if it needs none", a.describe(), humanize.Names(a.Disks))
+	Kind: "guest-partly-backed-up", Level: Warn, Delay: 15, View: "backups", Topic: backups,
+	Means: "Only some disks of a guest are backed up.", Example: Guest{Disks: []string{"DISK"}},
+	describe: func(_ Subject, a Guest) description {
+		disks := humanize.Names(a.Disks)
+
+		return description{
+			summary: "has no backup of " + disks,
+			who:     a.describe(),
+			text:    "the backups of " + a.describe() + " lack " + disks,
+			steps: []Step{
+				advise("Move each disk to pmsApp and into a schedule, or give it backup=0 in Proxmox if it needs none"),
+			},
+		}
 	},
 	effect:   stopsNone + "A restore would bring this guest back without these disks.",
 	resolved: "the backups of %s no longer lack disks",
-	steps: func(_ Subject, a Guest) []Step {
-		return []Step{
-			step("In Proxmox, move " + strings.Join(a.Disks,
-				", ") + " of guest " + a.ID + " to pmsApp. Then let a schedule back up these volumes."),
-			step("If a disk needs no backup, give it the option backup=0 in Proxmox."),
-		}
-	},
 })
 
 // GuestNotStarting warns that a guest has failed the boot test of its backup. Its subject is a volume.
 var GuestNotStarting = declare(declaration[Guest]{
-	Kind: "guest-proof-failed", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
-		{"The copy of a guest has not started from its backup.", "`pmsapp-guests prove NUMBER`"}},
-	brief: func(_ Subject, a Guest) Brief {
-		return byFirstStep("has not started from its backup in a test").WithSubject(a.describe())
-	},
-	text: func(_ Subject, a Guest) string {
-		return fmt.Sprintf("a copy of %s has not started from its backup (%s): run pmsapp-guests prove %s on its "+
-			"host, and watch the console of the copy", a.describe(), a.Why, a.ID)
+	Kind: "guest-proof-failed", Level: Warn, Delay: 5, View: "backups", Topic: backups,
+	Means: "The copy of a guest has not started from its backup.", Example: Guest{ID: "NUMBER"},
+	describe: func(_ Subject, a Guest) description {
+		return description{
+			summary: "has not started from its backup in a test",
+			who:     a.describe(),
+			text:    "a copy of " + a.describe() + " has not started from its backup (" + a.Why + ")",
+			steps: []Step{
+				advise("Try again on its host, and watch the copy's console",
+					"pmsapp-guests prove "+humanize.Word(a.ID)),
+			},
+		}
 	},
 	effect:   stopsNone + "This guest may not start after a restore.",
 	resolved: "the warning about the boot test of %s has ended",
-	steps: func(_ Subject, a Guest) []Step {
-		return []Step{step("Try it again on the host of the guest, and watch the console of the copy in Proxmox:",
-			"pmsapp-guests prove "+humanize.Word(a.ID))}
-	},
 })

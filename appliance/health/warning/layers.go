@@ -41,112 +41,100 @@ func (l Layer) IsUnwatched() bool { return l.State == api.LayerUnknown }
 
 // LayerFull warns that the thin pool or zpool below a pool is full or almost full.
 var LayerFull = declare(declaration[Layer]{
-	Kind: "layer-full", Level: Critical, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
-		{"Less than 2 % of the thin pool or zpool below a pool is free.", "Free space there, or enlarge it."}},
-	part:     Layer.Title,
-	brief:    fullLayerBrief,
-	text:     func(s Subject, a Layer) string { return layerText(s, a, fullLayerBrief(s, a)) },
+	Kind: "layer-full", Level: Critical, Delay: 1, View: "nodes", Topic: disks,
+	Means:   "Less than 2 % of the thin pool or zpool below a pool is free.",
+	Example: Layer{Kind: api.LayerThinPool, Name: "POOL", Size: 1},
+	part:    Layer.Title,
+	describe: func(s Subject, a Layer) description {
+		return a.describeShortage(s, textIf(a.IsFull(), "has run out of", "is almost out of"))
+	},
 	effect:   whenLayerFull,
 	resolved: "the layer below %s is no longer reported as almost full",
-	steps:    layerSpaceSteps,
 })
 
 // LayerLow warns that the thin pool or zpool below a pool is low on space, before it is almost full.
 var LayerLow = declare(declaration[Layer]{
-	Kind: "layer-low", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
-		{"That layer, or its metadata, is at least 85 % full.", "Free space there, or enlarge it."}},
+	Kind: "layer-low", Level: Warn, Delay: 5, View: "nodes", Topic: disks,
+	Means: "That layer, or its metadata, is at least 85 % full.", Example: None{},
 	part:     Layer.Title,
-	brief:    lowLayerBrief,
-	text:     func(s Subject, a Layer) string { return layerText(s, a, lowLayerBrief(s, a)) },
+	describe: func(s Subject, a Layer) description { return a.describeShortage(s, "is low on") },
 	effect:   noneSoFar + whenLayerFull,
 	resolved: "the layer below %s is no longer reported as low on space",
 	causes: func(s Subject, a Layer, _ Dependencies) []ID {
 		return []ID{{Kind: LayerFull.Kind, Subject: s, Part: a.Title()}}
 	},
-	steps: layerSpaceSteps,
 })
 
 // LayerDegraded warns that a layer below a pool lacks a disk, or has failed.
 var LayerDegraded = declare(declaration[Layer]{
-	Kind: "layer-degraded", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
-		{"An md array or another layer below a pool lacks a disk, or fails.", "Repair it."}},
+	Kind: "layer-degraded", Level: Warn, Delay: 1, View: "nodes", Topic: disks,
+	Means:    "An md array or another layer below a pool lacks a disk, or fails.",
+	Example:  Layer{Kind: api.LayerArray, Name: "ARRAY"},
 	Worse:    "It takes no writes.",
 	part:     Layer.Title,
 	severity: func(a Layer) int { return severityIf(a.State == api.LayerFailed) },
-	brief:    degradedLayerBrief,
-	text:     func(s Subject, a Layer) string { return layerText(s, a, degradedLayerBrief(s, a)) },
+	describe: describeDegradedLayer,
 	effect:   stopsNone + "If the layer is lost, the data in this pool has one replica less.",
 	resolved: "the layer below %s is no longer reported as degraded",
-	steps: func(s Subject, a Layer) []Step {
-		steps := []Step{step("See its state on "+s.Node+":", inspectLayerCommand(a)), readKernelLogStep(s.Node)}
-		if a.Kind == api.LayerArray && a.State == api.LayerDegraded {
-			steps = append(steps, step("Give the array a new disk, which erases that disk:",
-				"mdadm "+humanize.Word("/dev/"+a.Name)+" --add NEW"))
-		}
-		if a.IsFailedThinPool() {
-			steps = append(steps, repairThinPoolSteps(a)...)
-		}
-
-		return steps
-	},
 })
 
 // LayerUnwatched warns that a node does not know how full the thin pool or zpool below a pool is.
 var LayerUnwatched = declare(declaration[Layer]{
-	Kind: "layer-unwatched", Level: Info, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
-		{"The space below a pool is not known.", "`" + restartLayersCommand + "`"}},
-	part:     Layer.Title,
-	brief:    unwatchedLayerBrief,
-	text:     func(s Subject, a Layer) string { return layerText(s, a, unwatchedLayerBrief(s, a)) },
+	Kind: "layer-unwatched", Level: Info, Delay: 15, View: "nodes", Topic: disks,
+	Means: "The space below a pool is not known.",
+	part:  Layer.Title,
+	describe: func(s Subject, a Layer) description {
+		return a.describe(s, "is not watched",
+			detail("See on "+s.Node+" why the reports are missing", "journalctl -u pmsapp-layers -e"),
+			advise("Restart the service that reports it on "+s.Node, "systemctl restart pmsapp-layers"),
+			detail("If an admin has turned the service off, allow it again first", "systemctl unmask pmsapp-layers"),
+			detail("For a container, install that service on its host, as compose.storage.yaml describes"))
+	},
 	effect:   stopsNone + "The pool may have less free space than it shows.",
 	resolved: "the layer below %s is watched again",
-	steps: func(s Subject, _ Layer) []Step {
-		return []Step{step("On "+s.Node+", see why the reports are missing, and restart their service:",
-			"journalctl -u pmsapp-layers -e", restartLayersCommand),
-			step("If an admin has turned the service off, allow it again first:", "systemctl unmask pmsapp-layers"),
-			step("For a container, install that service on its host, as compose.storage.yaml describes.")}
-	},
 })
 
-const (
-	whenLayerFull        = "When the layer below the pool is full, guests can write nothing new."
-	restartLayersCommand = "systemctl restart pmsapp-layers"
-)
+const whenLayerFull = "When the layer below the pool is full, guests can write nothing new."
 
-func layerSubject(s Subject, a Layer) string { return "the " + a.Title() + " on " + s.Node }
-
-func layerText(s Subject, a Layer, b Brief) string {
-	text := fmt.Sprintf("%s: the %s below it %s", s, a.Title(), b.Summary)
-	if a.Size > 0 {
-		text += fmt.Sprintf(" (%s free)", humanize.Bytes(a.Free))
+func (l Layer) describe(pool Subject, summary string, steps ...Step) description {
+	text := fmt.Sprintf("%s: the %s below it %s", pool, l.Title(), summary)
+	if l.Size > 0 {
+		text += " (" + humanize.Bytes(l.Free) + " free)"
 	}
 
-	return text + ". " + Problem{Do: b.Do, Command: b.Command}.Todo()
+	return description{summary: summary, who: "the " + l.Title() + " on " + pool.Node, text: text, steps: steps}
 }
 
-func fullLayerBrief(s Subject, a Layer) Brief {
-	return layerSpaceBrief(s, a, textIf(a.IsFull(), "has run out of", "is almost out of"))
-}
+func (l Layer) describeShortage(pool Subject, verb string) description {
+	summary, name := verb+" space", humanize.Word(l.Name)
 
-func lowLayerBrief(s Subject, a Layer) Brief { return layerSpaceBrief(s, a, "is low on") }
-
-func layerSpaceBrief(s Subject, a Layer, verb string) Brief {
-	name := humanize.Word(a.Name)
-
-	var b Brief
+	var first Step
 	switch {
-	case a.Kind == api.LayerZpool:
-		b = NewBrief(verb+" space", "Delete other datasets or snapshots of ZFS there, or raise the quota.",
-			"zfs list -r -o space,quota", name)
-	case lacksMetadata(a):
-		b = NewBrief(verb+" space for metadata", "Enlarge its metadata there.",
-			"lvextend --poolmetadatasize +256M", name)
+	case l.Kind == api.LayerZpool:
+		first = advise("On "+pool.Node+", delete other datasets or snapshots of ZFS, or raise the quota",
+			"zfs list -r -o space,quota "+name)
+	case lacksMetadata(l):
+		summary += " for metadata"
+		first = advise("Enlarge its metadata on "+pool.Node, "lvextend --poolmetadatasize +256M "+name)
 	default: // The rest of the volume group is left for metadata.
-		b = NewBrief(verb+" space", "Delete or trim volumes or snapshots in it, or enlarge it there.",
-			"lvextend --extents +90%FREE", name)
+		first = advise("Delete or trim volumes or snapshots in it, or enlarge it on "+pool.Node,
+			"lvextend --extents +90%FREE "+name)
 	}
 
-	return b.WithSubject(layerSubject(s, a))
+	steps := []Step{first,
+		detail("The trash and the snapshots of pmsApp take space there, too. Delete those that nobody needs")}
+	if l.Kind == api.LayerThinPool {
+		steps = append(steps, detail("If the volume group has no free space, first add a disk to it with vgextend"))
+	}
+	if l.Kind == api.LayerThinPool && l.MetadataFree == 0 {
+		steps = append(steps, repairThinPoolSteps(l)...)
+	}
+	if l.Kind == api.LayerZpool && !l.Reserved {
+		steps = append(steps, detail("Then reserve the zvol's space, so that others cannot take it again",
+			"zfs set refreservation=auto "+humanize.Word(l.Zvol)))
+	}
+
+	return l.describe(pool, summary, steps...)
 }
 
 // lacksMetadata tells whether a thin pool that is short of something needs more metadata, rather than more data.
@@ -154,46 +142,39 @@ func lacksMetadata(a Layer) bool {
 	return a.MetadataFillsFirst || !poolspace.IsLow(a.Size, a.Free, true)
 }
 
-func layerSpaceSteps(s Subject, a Layer) []Step {
-	b := lowLayerBrief(s, a)
-	steps := []Step{step("Log in to "+s.Node+". "+b.Do, b.Command),
-		step("The trash and the snapshots of pmsApp take space there, too. Delete those that nobody needs.")}
-
-	if a.Kind == api.LayerThinPool {
-		steps = append(steps, step("If the volume group has no free space, first add a disk to it with vgextend."))
-	}
-	if a.Kind == api.LayerThinPool && a.MetadataFree == 0 {
-		steps = append(steps, repairThinPoolSteps(a)...)
-	}
-	if a.Kind == api.LayerZpool && !a.Reserved {
-		steps = append(steps, step("Then reserve the zvol's space, so that others cannot take it again:",
-			"zfs set refreservation=auto "+humanize.Word(a.Zvol)))
-	}
-
-	return steps
-}
-
 func repairThinPoolSteps(a Layer) []Step {
 	return []Step{
-		step("If the thin pool stays read-only after its metadata was full, deactivate it, and repair it:",
+		detail("If the thin pool stays read-only after its metadata was full, deactivate it, and repair it",
 			"lvconvert --repair "+humanize.Word(a.Name)),
-		step("A repair can drop blocks without an error. So activate its volumes again, and then scrub each volume "+
-			"that has a replica in the pool:", "pmsapp volume scrub VOLUME"),
+		detail("A repair can drop blocks without an error. So activate its volumes again, and then scrub each volume "+
+			"that has a replica in the pool", "pmsapp volume scrub VOLUME"),
 	}
 }
 
-func degradedLayerBrief(s Subject, a Layer) Brief {
-	var b Brief
+func describeDegradedLayer(s Subject, a Layer) description {
+	inspect := inspectLayerCommand(a)
+
+	var d description
 	switch a.State {
 	case api.LayerRebuilding:
-		b = SelfHealing("is being rebuilt")
+		d = a.describe(s, "is being rebuilt", detail("See its state on "+s.Node, inspect))
+		d.isSelfHealing = true
 	case api.LayerFailed:
-		b = NewBrief("takes no writes", "See its state there, and repair it.", inspectLayerCommand(a))
+		d = a.describe(s, "takes no writes", advise("See its state on "+s.Node+", and repair it", inspect))
 	default:
-		b = NewBrief("lacks a disk", "See there which one, and replace it.", inspectLayerCommand(a))
+		d = a.describe(s, "lacks a disk", advise("See on "+s.Node+" which one, and replace it", inspect))
 	}
 
-	return b.WithSubject(layerSubject(s, a))
+	d.steps = append(d.steps, readKernelLogStep(s.Node))
+	if a.Kind == api.LayerArray && a.State == api.LayerDegraded {
+		d.steps = append(d.steps, detail("Give the array a new disk, which erases that disk",
+			"mdadm "+humanize.Word("/dev/"+a.Name)+" --add NEW"))
+	}
+	if a.IsFailedThinPool() {
+		d.steps = append(d.steps, repairThinPoolSteps(a)...)
+	}
+
+	return d
 }
 
 func inspectLayerCommand(a Layer) string {
@@ -205,9 +186,4 @@ func inspectLayerCommand(a Layer) string {
 	}
 
 	return "lvs -o +lv_health_status " + humanize.Word(a.Name)
-}
-
-func unwatchedLayerBrief(s Subject, a Layer) Brief {
-	return NewBrief("is not watched", "Restart the service that reports its space there.",
-		restartLayersCommand).WithSubject(layerSubject(s, a))
 }

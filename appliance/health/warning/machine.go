@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
 // This file defines the warnings for what `pmsapp check` finds on the machine of a running node.
@@ -26,54 +27,54 @@ type Findings struct {
 	StateFlushes []api.PoolFinding `json:"state_flushes,omitempty"`
 }
 
-func findingText(s Subject, a Finding) string {
-	text := fmt.Sprintf("on %s, %s", s, a.Summary)
-	if a.Todo != "" {
-		text += "; " + a.Todo
+// steps returns the step that the check advises, as the given kind of step. There is none if it advises nothing.
+func (a Finding) steps(as func(string, ...string) Step) []Step {
+	if a.Todo == "" && a.Command == "" {
+		return nil
 	}
-	if a.Command != "" {
-		text += ": " + a.Command
-	}
-	return text
+
+	return []Step{as(humanize.Capital(cmp.Or(a.Todo, "type this there")), a.Command)}
 }
+
+func checkMachineStep() Step { return briefly("See on that machine what to change", "pmsapp check") }
 
 // Firewall warns that the firewall blocks a port that pmsApp needs. Its subject is a node.
 var Firewall = declare(declaration[Finding]{
-	Kind: "firewall", Level: Warn, Delay: 1, View: "nodes", Topic: network, Cases: []Case{
-		{"The firewall of Proxmox blocks a port of a node.", "The warning has the command."}},
-	brief: func(s Subject, a Finding) Brief {
-		return NewBrief("blocks a port that pmsApp needs", "Open the port there.", cmp.Or(a.Command, "pmsapp check")).
-			WithSubject("the firewall of " + s.Name)
+	Kind: "firewall", Level: Warn, Delay: 1, View: "nodes", Topic: network,
+	Means: "The firewall of Proxmox blocks a port of a node.",
+	describe: func(s Subject, a Finding) description {
+		steps := append(a.steps(step), checkMachineStep())
+		if a.Command != "" {
+			steps = []Step{advise("Open the port on that host", a.Command)}
+		}
+
+		return description{
+			summary: "blocks a port that pmsApp needs",
+			who:     "the firewall of " + s.Name,
+			text:    fmt.Sprintf("on %s, %s", s, a.Summary),
+			steps:   steps,
+		}
 	},
-	text:     findingText,
 	effect:   "Guests may lose their storage when this node has to take over.",
 	resolved: "the firewall of %s no longer blocks that port",
-	steps:    findingSteps,
 })
 
 // Machine warns that a machine has a risky setting. Its subject is a node.
 var Machine = declare(declaration[Finding]{
-	Kind: "machine", Level: Warn, Delay: 15, View: "nodes", Topic: service, Cases: []Case{
-		{"A setting of a node's machine endangers the node or guests.", "Run `pmsapp check` there."}},
-	brief: func(Subject, Finding) Brief {
-		return NewBrief("has a risky setting", "Check that machine, which shows what to change.",
-			"pmsapp check")
+	Kind: "machine", Level: Warn, Delay: 15, View: "nodes", Topic: service,
+	Means: "A setting of a node's machine endangers the node or guests.",
+	part:  func(a Finding) string { return a.About },
+	describe: func(s Subject, a Finding) description {
+		if s.Type == OfCluster { // All nodes have the uploaded certificate.
+			return description{summary: a.Summary, text: a.Summary, steps: a.steps(advise)}
+		}
+
+		return description{
+			summary: "has a risky setting",
+			text:    fmt.Sprintf("on %s, %s", s, a.Summary),
+			steps:   append(a.steps(step), checkMachineStep()),
+		}
 	},
-	text:     findingText,
-	part:     func(a Finding) string { return a.About },
 	effect:   noneSoFar + "The setting may harm guests at a restart, or under load.",
 	resolved: "a risky setting of %s is corrected",
-	steps:    findingSteps,
 })
-
-func findingSteps(s Subject, a Finding) []Step {
-	node := cmp.Or(s.Name, "any node")
-	if a.Command != "" {
-		return []Step{step("Type this on "+node+":", a.Command)}
-	}
-
-	return []Step{
-		step("On " + node + ", " + cmp.Or(a.Todo, "correct what the warning names") + "."),
-		step("Then check the machine:", "pmsapp check"),
-	}
-}

@@ -13,20 +13,32 @@ type Overdue struct {
 
 // Maintenance warns that a maintenance lasts longer than expected. Its subject is a node.
 var Maintenance = declare(declaration[Overdue]{
-	Kind: "maintenance", Level: Warn, Delay: 1, View: "nodes", Topic: inProgress, Cases: []Case{
-		{"The maintenance of a node lasts longer than expected.", "[End it](NODES.md#maintenance-restart-a-host)."}},
-	brief: func(s Subject, _ Overdue) Brief {
-		return NewBrief("has been in maintenance for longer than expected", "If the work is done, end the maintenance.",
-			"pmsapp node maintenance", s.Name, "--end")
-	},
-	text: func(s Subject, a Overdue) string {
+	Kind: "maintenance", Level: Warn, Delay: 1, View: "nodes", Topic: inProgress,
+	Means: "The [maintenance of a node](NODES.md#maintenance-restart-a-host) lasts longer than expected.",
+	describe: func(s Subject, a Overdue) description {
+		const summary = "has been in maintenance for longer than expected"
+
 		text := fmt.Sprintf("%s has been in maintenance since %s, which is longer than expected; ", s, second(a.Since))
+		command := "pmsapp node maintenance " + s.Name
 		if a.Offline {
-			return text + fmt.Sprintf("its absence now counts as a failure: start it, or allow more time with pmsapp "+
-				"node maintenance %s", s.Name)
+			return description{
+				summary: summary,
+				text:    text + "its absence now counts as a failure",
+				steps: []Step{
+					advise("Start it, and then end the maintenance", command+" --end"),
+					step("Or allow more time", command),
+				},
+			}
 		}
-		return text + fmt.Sprintf("it runs, but neither leads nor gets new replicas: if the work is done, type pmsapp "+
-			"node maintenance %s --cancel", s.Name)
+
+		return description{
+			summary: summary,
+			text:    text + "it runs, but neither leads nor gets new replicas",
+			steps: []Step{
+				advise("If the work is done, end the maintenance", command+" --end"),
+				step("If the node is not going to restart, cancel it", command+" --cancel"),
+			},
+		}
 	},
 	effect:   stopsNone + "While the node is out of service, they may stop if another one fails.",
 	resolved: "the maintenance of %s is no longer overdue",

@@ -26,34 +26,49 @@ func lists() map[string]string {
 			unusual = append(unusual, fmt.Sprint(r.Delay, " min"))
 		}
 		text := "`" + string(r.Kind) + "`" + textIf(unusual == nil, ":", " ("+strings.Join(unusual, ", ")+"):")
-		for i, c := range r.Cases {
-			if c.Todo == "" && len(r.Cases) == 1 {
-				c.Todo = stepsForManual(r.Kind.definition())
-			}
-			isSentence := strings.HasSuffix(c.Todo, " why.") || strings.Contains(c.Todo, "` shows ")
-			if strings.HasPrefix(c.Todo, "`") && !isSentence {
-				c.Todo = "Run " + c.Todo
-			}
-			text += textIf(i > 0, " *Or:* ", " ") + strings.TrimRight(c.Means+" "+c.Todo, ". ") + "."
+		for i, c := range casesOf(r) {
+			text += textIf(i > 0, " *Or:* ", " ") + c.Means + " " + adviceForManual(r.Kind.definition(), c)
 		}
 		all[r.Topic] += item(text + " " + r.Note + textIf(r.Worse != "", " *Worse:* "+r.Worse, ""))
 	}
 	return all
 }
 
-// stepsForManual returns the steps of a kind as sentences, with placeholders for the names of the subject.
-func stepsForManual(d *definition) string {
-	example := Warning{Subject: Subject{Name: "NAME", Node: "NODE"}, Args: reflect.Zero(d.args).Interface()}
+func casesOf(r Row) []Case { return append([]Case{{r.Means, r.Example}}, r.Or...) }
 
-	var sentences []string
-	for _, s := range d.stepsOf(example) {
-		if len(s.Commands) > 0 {
-			s.Text = strings.TrimRight(s.Text, ":.") + ": `" + strings.Join(s.Commands, "`, `") + "`."
-		}
-		sentences = append(sentences, s.Text)
+// adviceForManual returns the short advice of a case, with placeholders for the names of the subject.
+func adviceForManual(d *definition, c Case) string {
+	args := c.Example
+	if args == nil {
+		args = reflect.Zero(d.args).Interface()
 	}
 
-	return strings.Join(sentences, " ")
+	dependsOnFacts := args == any(None{}) && d.args != reflect.TypeFor[None]()
+	if dependsOnFacts || strings.Contains(c.Means, "](") {
+		return ""
+	}
+
+	b := d.describe(Subject{Name: "NAME", Node: "NODE"}, args).brief()
+	if b.Command == "" {
+		return b.Do
+	}
+
+	return strings.TrimSuffix(b.Do, ".") + ": `" + b.Command + "`."
+}
+
+func TestOnlyStepsPutCommandsIntoTheManual(t *testing.T) {
+	command := regexp.MustCompile(`\b(pmsapp|pmsapp-\w+|systemctl|journalctl) |\bRun\b`)
+
+	for _, r := range Table() {
+		words := r.Note + " " + r.Worse
+		for _, c := range casesOf(r) {
+			words += " " + c.Means
+		}
+
+		if r.Means == "" || command.MatchString(words) {
+			t.Errorf("the manual says of %s: %q; want what it means, and its commands in its steps", r.Kind, words)
+		}
+	}
 }
 
 // item returns an item of a list, in lines of at most 120 columns.

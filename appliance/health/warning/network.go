@@ -27,50 +27,48 @@ type LossyLink struct {
 // MTUBlackHole warns that large packets are lost between nodes. Its subject is the node whose port drops the packets.
 // If that node is not known, the subject is the link.
 var MTUBlackHole = declare(declaration[Packets]{
-	Kind: "link", Level: Warn, Delay: 1, Topic: service, Cases: []Case{
-		{"A link between nodes drops large packets.", "[Correct the MTU](RECOVERY.md#large-packets-are-lost)."}},
-	part: func(a Packets) string { return a.Network },
-	brief: func(_ Subject, a Packets) Brief {
-		return byFirstStep("loses large packets")
-	},
-	text: func(s Subject, a Packets) string {
-		var ways []string
-		for _, w := range a.Ways {
-			form := "from node %s to node %s"
-			if w.Back {
-				form = "between node %s and node %s"
-			}
-			ways = append(ways, fmt.Sprintf(form, w.From, w.To))
-		}
-		in := map[string]string{"replicas": " in the network for replicas (address.peer_portal or portal)",
-			"hosts": " in the network for hosts (address.portal)",
-			"links": " on their direct cable (address.links)"}[a.Network]
-		where, meanwhile := "the switch ports of both nodes and everything between them", ""
-		if s.Type == OfNode {
-			where = "the switch port, bridge and network card of " + s.String()
-			meanwhile = "; until then other nodes lead and serve instead of " + s.Name + ", if they can"
-		}
-		return fmt.Sprintf("packets of %d bytes are lost %s%s, and those of %d bytes pass: set the MTU of %s to %d, "+
-			"or that of all nodes and hosts to %d%s", a.Lost, strings.Join(ways, " and "), in, a.Passes, where, a.Lost,
-			a.Passes, meanwhile)
-	},
+	Kind: "link", Level: Warn, Delay: 1, Topic: service,
+	Means:    "A link between nodes [drops large packets](RECOVERY.md#large-packets-are-lost).",
+	part:     func(a Packets) string { return a.Network },
+	describe: describeLostPackets,
 	effect:   "Guests may be slow, and their replicas may not stay in sync.",
 	resolved: "%s no longer loses large packets",
-	steps: func(s Subject, a Packets) []Step {
-		where := textIf(s.Type == OfNode, "of "+s.Name, "between "+s.Node+" and "+s.Name)
-		steps := []Step{
-			step(fmt.Sprintf("Set the MTU of the switch ports, bridges and network cards %s to %d.", where, a.Lost)),
-			step(fmt.Sprintf("Or set the MTU of all nodes and hosts to %d.", a.Passes)),
-		}
-		if len(a.Ways) == 0 {
-			return steps
-		}
-
-		const headerBytes = 28 // of IPv4 and ICMP
-		return append(steps, step("Try the size on "+a.Ways[0].From+", with the address of "+a.Ways[0].To+":",
-			fmt.Sprintf("ping -M do -s %d ADDRESS", a.Lost-headerBytes)))
-	},
 })
+
+func describeLostPackets(s Subject, a Packets) description {
+	const headerBytes = 28 // of IPv4 and ICMP
+
+	var ways []string
+	for _, w := range a.Ways {
+		form := textIf(w.Back, "between node %s and node %s", "from node %s to node %s")
+		ways = append(ways, fmt.Sprintf(form, w.From, w.To))
+	}
+
+	in := map[string]string{"replicas": " in the network for replicas (address.peer_portal or portal)",
+		"hosts": " in the network for hosts (address.portal)",
+		"links": " on their direct cable (address.links)"}[a.Network]
+	where, meanwhile := "the switch ports of both nodes and everything between them", ""
+	if s.Type == OfNode {
+		where = "the switch port, bridge and network card of " + s.String()
+		meanwhile = "; meanwhile other nodes lead and serve instead of " + s.Name + ", if they can"
+	}
+
+	steps := []Step{
+		advise(fmt.Sprintf("Set the MTU of %s to %d", where, a.Lost)),
+		step(fmt.Sprintf("Or set that of all nodes and hosts to %d", a.Passes)),
+	}
+	if len(a.Ways) > 0 {
+		steps = append(steps, detail("Try the size on "+a.Ways[0].From+", with the address of "+a.Ways[0].To,
+			fmt.Sprintf("ping -M do -s %d ADDRESS", a.Lost-headerBytes)))
+	}
+
+	return description{
+		summary: "loses large packets",
+		text: fmt.Sprintf("packets of %d bytes are lost %s%s, and those of %d bytes pass%s", a.Lost,
+			strings.Join(ways, " and "), in, a.Passes, meanwhile),
+		steps: steps,
+	}
+}
 
 // LinkEnds has the arguments of the warning DownLink. Its fields are those of api.DownLink.
 type LinkEnds struct {
@@ -86,54 +84,51 @@ type LinkEnds struct {
 
 // DownLink warns that a link between two nodes is down. Its subject is a link.
 var DownLink = declare(declaration[LinkEnds]{
-	Kind: "link-down", Level: Warn, Delay: 1, Topic: network, Cases: []Case{
-		{"One of the links between two nodes is down.",
-			"[Check the cable](RECOVERY.md#a-link-is-down)."},
-		{"No link between two nodes works.", "[Repair the network](RECOVERY.md#a-network-partition)."}},
-	part: func(a LinkEnds) string { return a.FromAddress + " " + a.ToAddress },
-	brief: func(_ Subject, a LinkEnds) Brief {
-		if a.OnlyUDP {
-			return NewBrief("passes no UDP", "Allow UDP on the cluster port (address.cluster) in the firewall.")
-		}
-		return NewBrief("is down", "Check the cables, switches and firewalls between the two nodes.")
-	},
-	text: func(_ Subject, a LinkEnds) string {
-		if a.OnlyUDP {
-			return fmt.Sprintf("the link between node %s (%s) and node %s (%s) passes TCP but no UDP, so the nodes "+
-				"would notice its failure late: allow UDP on the cluster port (address.cluster) in the firewall",
-				a.From,
-				a.FromAddress, a.To, a.ToAddress)
-		}
-		then, check := "the nodes reach each other by another network", "the cable, both interfaces"
-		switch {
-		case a.Bypassed:
-			then = "their traffic goes through a third node, which must keep running"
-		case a.ToWitness:
-			then = "the two cannot elect a leader if another node fails"
-		case a.Separated:
-			then = "no third node is near enough to carry their data, so guests may wait"
-		}
-		if a.Separated {
-			check = "the cables and switches between them"
-		}
-		return fmt.Sprintf("the link between node %s (%s) and node %s (%s) is down, and %s: check %s, and that no "+
-			"firewall blocks the cluster port (address.cluster in pmsapp.toml) there", a.From, a.FromAddress, a.To,
-			a.ToAddress, then, check)
-	},
+	Kind: "link-down", Level: Warn, Delay: 1, Topic: network,
+	Means: "[One link](RECOVERY.md#a-link-is-down) between two nodes is down, or [all of " +
+		"them](RECOVERY.md#a-network-partition).",
+	part:     func(a LinkEnds) string { return a.FromAddress + " " + a.ToAddress },
+	describe: describeDownLink,
 	effect: "Data takes another path if there is one, which may be slower. Without one, replicas do not stay in " +
 		"sync.",
 	resolved: "%s works again",
 	causes:   func(s Subject, _ LinkEnds, _ Dependencies) []ID { return nodesOffline(s.Name, s.Node) },
-	steps: func(_ Subject, a LinkEnds) []Step {
-		return []Step{
-			step("Check the " + textIf(a.Separated, "cables and switches",
-				"cable") + " between " + a.From + " and " + a.To + "."),
-			step("Look at the interfaces of both nodes:", "ip link"),
-			step("Try the link on "+a.From+". If that works, a firewall blocks the cluster port (address.cluster, "+
-				"by default 7460).", "ping "+humanize.Word(hostOf(a.ToAddress))),
-		}
-	},
 })
+
+func describeDownLink(_ Subject, a LinkEnds) description {
+	link := fmt.Sprintf("the link between node %s (%s) and node %s (%s)", a.From, a.FromAddress, a.To, a.ToAddress)
+	if a.OnlyUDP {
+		return description{
+			summary: "passes no UDP",
+			text:    link + " passes TCP but no UDP, so the nodes would notice its failure late",
+			steps:   []Step{advise("Allow UDP on the cluster port (address.cluster) in the firewall")},
+		}
+	}
+
+	then := "the nodes reach each other by another network"
+	switch {
+	case a.Bypassed:
+		then = "their traffic goes through a third node, which must keep running"
+	case a.ToWitness:
+		then = "the two cannot elect a leader if another node fails"
+	case a.Separated:
+		then = "no third node is near enough to carry their data, so guests may wait"
+	}
+
+	check := textIf(a.Separated, "the cables and switches between them", "the cable and both interfaces")
+
+	return description{
+		summary: "is down",
+		text:    link + " is down, and " + then,
+		steps: []Step{
+			advise("Check " + check +
+				", and that no firewall blocks the cluster port (address.cluster in pmsapp.toml)"),
+			detail("Look at the interfaces of both nodes", "ip link"),
+			detail("Try the link on "+a.From+". If that works, a firewall blocks the port (by default 7460)",
+				"ping "+humanize.Word(hostOf(a.ToAddress))),
+		},
+	}
+}
 
 // AddressCause says what is wrong with the virtual address.
 type AddressCause string
@@ -157,12 +152,13 @@ type AddressFault struct {
 // VirtualAddress warns that the virtual address is not held, or cannot follow the leader. Its subject is the node that
 // has the fault, or the cluster if the fault is not that of a single node.
 var VirtualAddress = declare(declaration[AddressFault]{
-	Kind: "virtual-address", Level: Warn, Delay: 1, Topic: network, Cases: []Case{
-		{"No node has the virtual address.", "`pmsapp hand-over`"},
-		{"It is the machine's own, a network's or a broadcast address.", "Set a free one."},
-		{"It is in no network of its interface.", "Correct that, or give hosts a route to it."},
-		{"Another host has it.", "Give that host another address."},
-		{"`virtual.portal` differs between nodes.", "Make it the same in every pmsapp.toml."}},
+	Kind: "virtual-address", Level: Warn, Delay: 1, Topic: network,
+	Means: "No node has the virtual address.", Example: AddressFault{Cause: AddressUnbound},
+	Or: []Case{
+		{"It is taken, is the machine's own, a network's or a broadcast address, or is in no network of its " +
+			"interface.", AddressFault{}},
+		{"The nodes have different ones.", AddressFault{Cause: AddressDiffers}},
+	},
 	Note: "The warning shows the hardware address of another host, which may be a router with proxy ARP. " +
 		"The cluster takes the address when that host has been silent for 3 s.",
 	Worse: "A node for which the address was only in the wrong network cannot take it at all.",
@@ -173,57 +169,49 @@ var VirtualAddress = declare(declaration[AddressFault]{
 		return string(a.Cause)
 	},
 	severity: func(a AddressFault) int { return severityIf(a.Cause != AddressOutside) },
-	brief: func(_ Subject, a AddressFault) Brief {
-		switch a.Cause {
-		case AddressDiffers:
-			return byFirstStep("have different virtual addresses").WithSubject("the nodes")
-		case AddressUnbound:
-			return NewBrief("has the virtual address, so hosts are cut off", "Let another node lead.",
-				"pmsapp hand-over").WithSubject("no node")
-		}
-		return NewBrief("has trouble with the virtual address "+a.Address,
-			"Make sure that it is a free address in a network of that node.", "pmsapp check")
-	},
-	text: func(s Subject, a AddressFault) string {
-		switch a.Cause {
-		case AddressDiffers:
-			return fmt.Sprintf("virtual.portal differs (%s): hosts lose the address when another node leads; make "+
-				"it the same in pmsapp.toml on every storage node, and restart those that were changed", a.Portals)
-		case AddressUnbound:
-			return fmt.Sprintf("virtual address %s: no node has it, so hosts without multipath are cut off; to let "+
-				"another node take it, run pmsapp hand-over", a.Address)
-		}
-		return fmt.Sprintf("%s, virtual address %s: %s", s, a.Address, a.Error)
-	},
-	remedy: func(_ Subject, a AddressFault) *Remedy {
-		if a.Cause != AddressUnbound {
-			return nil
-		}
-		return &Remedy{Label: "Transfer leadership", Command: "pmsapp hand-over", Path: "/v1/leader/transfer",
-			Body: Body{}, Effect: "Another node leads, and takes the virtual address. I/O pauses for a moment."}
-	},
+	describe: describeAddressFault,
+	isByHand: true,
 	effect:   "Guests whose hosts use this address lose their storage while no node has it.",
 	resolved: "a fault of the virtual address is fixed",
-	steps: func(s Subject, a AddressFault) []Step {
-		if a.Cause == AddressUnbound {
-			return []Step{step("Transfer the leadership, so that another node takes the address.")}
-		}
-
-		if a.Cause == AddressDiffers {
-			return []Step{
-				step("Make virtual.portal the same in pmsapp.toml on all storage nodes."),
-				restartStep("each node whose file you have changed"),
-			}
-		}
-
-		return []Step{
-			step("Compare "+a.Address+" with the networks of "+s.Name+". It has to be a free address in one of "+
-				"them.", "ip address"),
-			step("Give the other host another address, or set another virtual address.",
-				"pmsapp virtual-address set ADDRESS"),
-		}
-	},
 })
+
+func describeAddressFault(s Subject, a AddressFault) description {
+	switch a.Cause {
+	case AddressDiffers:
+		return description{
+			summary: "have different virtual addresses",
+			who:     "the nodes",
+			text: "virtual.portal differs (" + a.Portals.String() +
+				"): hosts lose the address when another node leads",
+			steps: []Step{
+				advise("Make virtual.portal the same in every storage node's pmsapp.toml"),
+				restartStep("each node whose file you have changed").inText(),
+			},
+		}
+	case AddressUnbound:
+		return description{
+			summary: "has the virtual address, so hosts are cut off",
+			who:     "no node",
+			text:    "virtual address " + a.Address + ": no node has it, so hosts without multipath are cut off",
+			steps: []Step{
+				advise("Let another node lead", "pmsapp hand-over").withRemedy(Remedy{
+					Label: "Transfer leadership", Path: "/v1/leader/transfer", Body: Body{},
+					Effect: "Another node leads, and takes the virtual address. I/O pauses for a moment."}),
+			},
+		}
+	}
+
+	return description{
+		summary: "has trouble with the virtual address " + a.Address,
+		text:    fmt.Sprintf("%s, virtual address %s: %s", s, a.Address, a.Error),
+		steps: []Step{
+			briefly("Make sure that it is a free address in a network of that node", "pmsapp check"),
+			detail("See the networks of "+s.Name, "ip address"),
+			detail("Give the other host another address, or set another virtual address",
+				"pmsapp virtual-address set ADDRESS"),
+		},
+	}
+}
 
 // NFSCause says why clients may not find the shares.
 type NFSCause string
@@ -246,64 +234,57 @@ type NFSGap struct {
 
 // SharesAddress warns that NFS clients may not reach the shares on every node. Its subject is the cluster.
 var SharesAddress = declare(declaration[NFSGap]{
-	Kind: "shares-address", Level: Warn, Delay: 5, View: "shares", Topic: service, Cases: []Case{
-		{"Shares are out of reach on some nodes.", "Run `pmsapp share enable`."},
-		{"Locks of shares work only on some nodes.", "Give all nodes port 111, or none."}},
-	Note:     "All nodes need the same port.",
+	Kind: "shares-address", Level: Warn, Delay: 5, View: "shares", Topic: service,
+	Means: "Shares are out of reach on some nodes.", Example: NFSGap{Cause: NFSNowhere},
+	Or:       []Case{{"The nodes have different NFS ports, or only some have port 111, which locks need.", None{}}},
 	Worse:    "Another node does not listen for NFS.",
 	severity: func(a NFSGap) int { return 1 + len(a.Without) },
-	brief: func(_ Subject, a NFSGap) Brief {
-		if a.Cause == NFSLocks {
-			return NewBrief("has no locks on "+humanize.Names(a.WithoutLocks)+
-				", so mounts with locks fail after a failover",
-				"Mount with nolock, and give all nodes port 111, or none.").WithSubject("NFS")
-		}
-		if len(a.Without) == 0 {
-			return NewBrief("serves shares on different ports", "Use the same port in address.nfs on all nodes.")
-		}
-		return NewBrief("is off on "+humanize.Names(a.Without)+", so clients may not find their shares",
-			"Switch it on.", "pmsapp share enable").WithSubject("NFS")
-	},
-	text: func(_ Subject, a NFSGap) string {
-		const how = "run pmsapp share enable"
-		switch a.Cause {
-		case NFSNowhere:
-			return "no node listens for NFS, so no client finds a share: " + how
-		case NFSLocks:
-			return fmt.Sprintf("locks of shares do not work while %s leads, where rpcbind has port 111 or "+
-				"address.portmap is not set, so clients must mount with nolock: stop rpcbind there and restart the "+
-				"node, or give the other nodes address.nfs without address.portmap",
-				strings.Join(a.WithoutLocks, " or "))
-		case NFSPartly:
-			return fmt.Sprintf("shares are out of reach while %s leads, which does not listen for NFS: %s",
-				strings.Join(a.Without, " or "), how)
-		}
-		return "address.nfs has different ports on the nodes: clients that use the virtual address lose their " +
-			"shares when another node leads; use the same port on all nodes"
-	},
+	describe: describeNFSGap,
 	effect:   "Guests on shares may lose their storage when another node leads.",
 	resolved: "a fault of the NFS settings is fixed",
-	steps: func(_ Subject, a NFSGap) []Step {
-		if a.Cause == NFSPorts {
-			return []Step{
-				step("Give address.nfs the same port in pmsapp.toml of all storage nodes."),
-				restartStep("each of them"),
-			}
-		}
-
-		if a.Cause == NFSLocks {
-			return []Step{
-				step("Mount the shares with nolock until all storage nodes are alike."),
-				step("Stop rpcbind on " + strings.Join(a.WithoutLocks,
-					", ") + ", and see that address.portmap has port 111 there. Or give the other nodes address.nfs " +
-					"without address.portmap."),
-				restartStep("each node that you have changed"),
-			}
-		}
-
-		return []Step{step("Switch NFS on, on the page Shares or by this command:", "pmsapp share enable")}
-	},
 })
+
+func describeNFSGap(_ Subject, a NFSGap) description {
+	switch a.Cause {
+	case NFSLocks:
+		return description{
+			summary: "has no locks on " + humanize.Names(a.WithoutLocks) +
+				", so mounts with locks fail after a failover",
+			who: "NFS",
+			text: "locks of shares do not work while " + strings.Join(a.WithoutLocks, " or ") +
+				" leads, where rpcbind has port 111 or address.portmap is not set",
+			steps: []Step{
+				advise("Mount with nolock until all nodes have port 111, or none"),
+				step("Stop rpcbind there and set address.portmap, or give the other nodes address.nfs without " +
+					"address.portmap"),
+				restartStep("each node that you have changed").inText(),
+			},
+		}
+	case NFSPorts:
+		return description{
+			summary: "serves shares on different ports",
+			text: "address.nfs has different ports on the nodes: clients that use the virtual address lose their " +
+				"shares when another node leads",
+			steps: []Step{
+				advise("Use the same port in address.nfs on all storage nodes"),
+				restartStep("each node that you have changed"),
+			},
+		}
+	}
+
+	nodes := "all nodes"
+	if len(a.Without) > 0 {
+		nodes = humanize.Names(a.Without)
+	}
+
+	return description{
+		summary: "is off on " + nodes + ", so clients may not find their shares",
+		who:     "NFS",
+		text: textIf(a.Cause == NFSNowhere, "no node listens for NFS, so no client finds a share",
+			"shares are out of reach while "+strings.Join(a.Without, " or ")+" leads, which does not listen for NFS"),
+		steps: []Step{advise("Switch NFS on", "pmsapp share enable")},
+	}
+}
 
 // hostOf returns an address without its port.
 func hostOf(address string) string {

@@ -2,6 +2,7 @@ package warning
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,20 +18,24 @@ type Voters struct {
 
 // TwoVoters warns that only two nodes vote, so that neither may fail. Its subject is the cluster.
 var TwoVoters = declare(declaration[Voters]{
-	Kind: "two-voters", Level: Warn, Delay: 15, View: "nodes", Topic: service, Cases: []Case{
-		{"Only two nodes vote, so service stops if either fails.", "Add a witness, or a second storage node."}},
-	brief: func(_ Subject, a Voters) Brief {
+	Kind: "two-voters", Level: Warn, Delay: 15, View: "nodes", Topic: service,
+	Means: "Only two nodes vote, so service stops if either fails.", Example: Voters{StorageNodes: 2},
+	describe: func(_ Subject, a Voters) description {
+		const text = "only two nodes vote, so all volumes stop while either of them is down"
+
 		if a.StorageNodes < 2 {
-			return NewBrief("has only one storage node", "Add a second one.", "pmsapp node token")
+			return description{
+				summary: "has only one storage node",
+				text:    text + ", and only one storage node can hold replicas",
+				steps:   []Step{advise("Add a second one", "pmsapp node token")},
+			}
 		}
-		return NewBrief("has two nodes and no witness", "Add a witness.", "pmsapp node token --witness")
-	},
-	text: func(_ Subject, a Voters) string {
-		add := "a witness (pmsapp join --witness)"
-		if a.StorageNodes < 2 {
-			add = "a storage node (pmsapp join), which has the third vote and can hold second replicas"
+
+		return description{
+			summary: "has two nodes and no witness",
+			text:    text,
+			steps:   []Step{advise("Add a witness", "pmsapp node token --witness")},
 		}
-		return "only two nodes vote, so all volumes stop while either of them is down; add " + add
 	},
 	effect:   noneSoFar + "If either node fails, the I/O of all guests is paused.",
 	resolved: "the cluster no longer depends on exactly two votes",
@@ -78,47 +83,10 @@ type Unfit struct {
 
 // NoLeader warns that the cluster has no leader. Its subject is the cluster.
 var NoLeader = declare(declaration[Election]{
-	Kind: "no-leader", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
-		{"There is no quorum, and so no leader.", "Bring nodes back; look at `address.cluster` between them."}},
-	Note: "If they are gone for good, " +
-		"[force the quorum](RECOVERY.md#no-quorum-half-of-the-nodes-or-more-are-dead).",
-	brief: func(_ Subject, a Election) Brief {
-		if a.Lacking == 0 || len(a.Offline) == 0 {
-			return NewBrief("have not elected a leader", "If this lasts, look for a firewall between them.",
-				"pmsapp check").WithSubject("the nodes")
-		}
-		b := NewBrief(humanize.Plural(a.Offline, "is", "are")+" offline", humanize.Plural(a.Offline,
-			"Switch it on, or check its network and firewall.",
-			"Switch "+humanize.Listed(a.Offline, "and")+" on, or check the network and firewalls.")+
-			" What was written is safe.").WithSubject(humanize.Plural(a.Offline, "node ", "nodes ") +
-			listNodes(a.Offline))
-
-		return a.Recovery.addTo(b)
-	},
-	text: func(_ Subject, a Election) string {
-		text := fmt.Sprintf("no quorum: %d of %d voting nodes are needed", a.Voters/2+1, a.Voters)
-		if a.Lacking > 0 && len(a.Offline) > 0 {
-			text += "; waiting for " + strings.Join(a.Offline, " or ")
-			if a.Lacking > 1 {
-				text += fmt.Sprintf(" (%d of them)", a.Lacking)
-			}
-			if len(a.PeerAddresses) > 0 {
-				text += fmt.Sprintf("; this node looks for the others at %s: if they have got new addresses, run "+
-					"pmsapp cluster rediscover ADDRESS here, with the new address of each",
-					strings.Join(a.PeerAddresses, ", "))
-			}
-		}
-		if a.Recovery.Procedure != "" {
-			text += "; " + a.Recovery.Advice()
-		}
-		for _, u := range a.Unfit {
-			text += fmt.Sprintf("; %s cannot lead: %s", u.Node, u.Error)
-		}
-		if a.NoCatalog {
-			text += "; this node cannot list the volumes until there is a quorum"
-		}
-		return text
-	},
+	Kind: "no-leader", Level: Warn, Delay: 5, View: "nodes", Topic: service,
+	Means:    "There is [no quorum](RECOVERY.md#no-quorum-half-of-the-nodes-or-more-are-dead), and so no leader.",
+	describe: describeElection,
+	isByHand: true,
 	effect:   "The I/O of all guests is paused. What was written is safe.",
 	resolved: "the cluster has a leader again",
 	causes: func(_ Subject, a Election, _ Dependencies) []ID {
@@ -134,26 +102,59 @@ var NoLeader = declare(declaration[Election]{
 			guideButton("Enter new addresses…", "meet", nil).onlyIf(len(a.PeerAddresses) > 0),
 		}
 	},
-	steps: func(_ Subject, a Election) []Step {
-		return append([]Step{
-			step(a.firstStep()),
-			step("Check the network between the nodes, and that no firewall blocks the cluster port " +
-				"(address.cluster, by default 7460)."),
-			readLogStep("this node"),
-		}, a.Recovery.steps()...)
-	},
 })
 
-// firstStep says which nodes would bring the quorum back.
-func (a Election) firstStep() string {
-	switch {
-	case len(a.Offline) == 0:
-		return "Wait for some seconds: the nodes may be electing a leader."
-	case a.Lacking > 1:
-		return fmt.Sprintf("Start at least %d of %s.", a.Lacking, humanize.Listed(a.Offline, "and"))
+func describeElection(_ Subject, a Election) description {
+	d := a.describeWait()
+	for _, u := range a.Unfit {
+		d.text += fmt.Sprintf("; %s cannot lead: %s", u.Node, u.Error)
+	}
+	if a.NoCatalog {
+		d.text += "; this node cannot list the volumes until there is a quorum"
 	}
 
-	return "Start " + strings.Join(a.Offline, " or ") + "."
+	return d
+}
+
+// describeWait says which nodes would bring the quorum back.
+func (a Election) describeWait() description {
+	text := fmt.Sprintf("no quorum: %d of %d voting nodes are needed", a.Voters/2+1, a.Voters)
+	lookCloser := []Step{
+		detail("Check that no firewall blocks the cluster port (address.cluster, by default 7460)"),
+		readLogStep("this node"),
+	}
+
+	if a.Lacking == 0 || len(a.Offline) == 0 {
+		wait := briefly("If this lasts, look for a firewall between them", "pmsapp check")
+
+		return description{
+			summary: "have not elected a leader",
+			who:     "the nodes",
+			text:    text,
+			steps:   slices.Concat([]Step{wait}, lookCloser, a.Recovery.steps(step)),
+		}
+	}
+
+	text += "; waiting for " + strings.Join(a.Offline, " or ")
+	if a.Lacking > 1 {
+		text += fmt.Sprintf(" (%d of them)", a.Lacking)
+	}
+
+	steps := []Step{briefly(humanize.Plural(a.Offline, "Switch it on, or check its network and firewall.",
+		"Switch "+humanize.Listed(a.Offline, "and")+" on, or check the network and firewalls.") +
+		" What was written is safe")}
+	if len(a.PeerAddresses) > 0 {
+		text += "; this node looks for the others at " + strings.Join(a.PeerAddresses, ", ")
+		steps = append(steps, step("If the other nodes have got new addresses, name each of these here",
+			"pmsapp cluster rediscover ADDRESS"))
+	}
+
+	return description{
+		summary: humanize.Plural(a.Offline, "is", "are") + " offline",
+		who:     humanize.Plural(a.Offline, "node ", "nodes ") + listNodes(a.Offline),
+		text:    text,
+		steps:   slices.Concat(steps, lookCloser, a.Recovery.steps(advise)),
+	}
 }
 
 // Absence has the arguments of the warning NodeOffline.
@@ -177,62 +178,11 @@ type Absence struct {
 
 // NodeOffline warns that a node is offline. Its subject is a node.
 var NodeOffline = declare(declaration[Absence]{
-	Kind: "node-away", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
-		{"A node is offline.", "See [A node is dead](RECOVERY.md#a-node-is-dead)"},
-		{"A node runs, but cannot be reached.", "[Open its ports](REQUIREMENTS.md#ports-and-firewall)"}},
-	Note: "The warning also names [superseded nodes](RECOVERY.md#a-superseded-node) that have not joined again.",
-	brief: func(s Subject, a Absence) Brief {
-		switch {
-		case a.CanRejoin:
-			return NewBrief("has not joined the new cluster",
-				"Start it where it reaches this node. Then let it rejoin.",
-				"pmsapp node rejoin", s.Name)
-		case a.NotJoined:
-			return NewBrief("has not joined the new cluster", "Do not start pmsApp there as it is. Put its state "+
-				"directory aside, and let it join.", "pmsapp node token")
-		case a.UnreachableAt != "":
-			return NewBrief("runs, but cannot be reached", "Let the other nodes reach "+a.UnreachableAt+
-				" by TCP and UDP, without NAT. Check its firewall there.", "pmsapp check")
-		case !a.WitnessSince.IsZero():
-			return NewBrief("has been offline for more than a day", "Switch this witness on, or else reinstall it.",
-				"pmsapp join --witness --reinstalled")
-		}
-		return NewBrief("is offline", "Switch "+s.Name+" on, check its network, and start pmsApp there.",
-			"systemctl start pmsapp")
-	},
-	text: func(s Subject, a Absence) string {
-		if a.NotJoined {
-			since := textIf(a.QuorumForced, "the quorum was forced", "the catalog was restored")
-			return s.String() + " has not joined since " + since + textIf(a.CanRejoin,
-				"; start it where it reaches this cluster, and run pmsapp node rejoin "+s.Name+
-					" (a machine that has lost its state directory needs pmsapp join); if it is gone for good, run "+
-					"pmsapp node remove "+s.Name,
-				"; it cannot be notified that it is superseded, so do not start pmsApp there before you have put its "+
-					"state directory aside")
-		}
-		if a.UnreachableAt != "" {
-			return s.String() + " runs, but the leader cannot reach it at " + a.UnreachableAt + "; open that port " +
-				"for TCP and UDP, or set address.cluster to an address that the other nodes reach without NAT"
-		}
-		if !a.WitnessSince.IsZero() {
-			return fmt.Sprintf("%s, the witness, has not answered since %s, so all volumes stop if another node "+
-				"fails; reinstall it (pmsapp join --witness --reinstalled), or run pmsapp node remove %s, so that "+
-				"either of the other two can force quorum without a loss", s, minute(a.WitnessSince), s.Name)
-		}
-		if a.NoQuorum {
-			return s.String() + " is offline; it can be replaced or removed only when the cluster has a quorum again"
-		}
-		if a.HasOnlyInSync {
-			return s.String() + " is offline, and has the only in-sync replica of some volumes, which return with " +
-				"it; if it never comes back, pmsapp volume force VOLUME goes on without the newest writes"
-		}
-		if a.ClusterFull {
-			return fmt.Sprintf("%s is offline; if it never comes back, run pmsapp node remove %s, which makes room "+
-				"for a new machine", s, s.Name)
-		}
-		return fmt.Sprintf("%s is offline; if it never comes back, let a new machine join, and run pmsapp node "+
-			"replace %s NEW", s, s.Name)
-	},
+	Kind: "node-away", Level: Warn, Delay: 5, View: "nodes", Topic: service,
+	Means: "A node [is offline](RECOVERY.md#a-node-is-dead), runs but [cannot be " +
+		"reached](REQUIREMENTS.md#ports-and-firewall), or [has not joined again](RECOVERY.md#a-superseded-node).",
+	describe: describeAbsence,
+	isByHand: true,
 	effect: "Guests on other hosts keep running. If the whole host is down, so are its own guests, unless HA " +
 		"restarts them. Data on this node has one replica less until it is back.",
 	resolved: "%s is online again",
@@ -251,39 +201,87 @@ var NodeOffline = declare(declaration[Absence]{
 		return []Button{replaceNodeButton(s.Name),
 			guideButton("Remove "+s.Name+"…", "remove-node", choices{"node": s.Name})}
 	},
-	steps: func(s Subject, a Absence) []Step {
-		if a.CanRejoin {
-			return []Step{
-				step("Switch " + s.Name + " on, in a network where it reaches this node. It learns that it is " +
-					"superseded, and serves nothing."),
-				step("Press the button that then appears here, or type:", "pmsapp node rejoin "+humanize.Word(s.Name)),
-				step("If it has lost its state directory, let it join under its old name and with its pools."),
-			}
-		}
-
-		if a.NotJoined {
-			return []Step{
-				step("Do not start pmsApp on " + s.Name + " as it is: it cannot learn that it is superseded, and " +
-					"could serve old data."),
-				moveStateStep(s.Name),
-				joinAgainStep(),
-			}
-		}
-
-		if a.UnreachableAt != "" {
-			return []Step{
-				step("On "+s.Name+", open "+a.UnreachableAt+" for TCP and UDP in the firewall, and check it:",
-					"pmsapp check"),
-				step("If that address is behind NAT, give the node one that the others reach: the host's network " +
-					"for a container, or a VPN. Write it into address.cluster, and restart the node."),
-			}
-		}
-
-		return []Step{
-			step("Check that the machine of " + s.Name + " is switched on, and that its network cable is plugged in."),
-			step("Start pmsApp on "+s.Name+". It rejoins by itself, and its replicas resync.",
-				"systemctl start pmsapp"),
-			readLogStep(s.Name),
-		}
-	},
 })
+
+func describeAbsence(s Subject, a Absence) description {
+	remove := "pmsapp node remove " + s.Name
+
+	switch {
+	case a.NotJoined:
+		return a.describeNotJoined(s)
+	case a.UnreachableAt != "":
+		return description{
+			summary: "runs, but cannot be reached",
+			text:    fmt.Sprintf("%s runs, but the leader cannot reach it at %s", s, a.UnreachableAt),
+			steps: []Step{
+				advise("Open "+a.UnreachableAt+" for TCP and UDP in its firewall, and check it there", "pmsapp check"),
+				step("Or set address.cluster to an address that the other nodes reach without NAT, and restart the " +
+					"node"),
+				detail("Such an address is in the host's network for a container, or in a VPN"),
+			},
+		}
+	case !a.WitnessSince.IsZero():
+		return description{
+			summary: "has been offline for more than a day",
+			text: fmt.Sprintf("%s, the witness, has not answered since %s, so all volumes stop if another node "+
+				"fails", s, minute(a.WitnessSince)),
+			steps: []Step{
+				advise("Switch this witness on, or else reinstall it", "pmsapp join --witness --reinstalled"),
+				detail("If its machine runs, start pmsApp there", "systemctl start pmsapp"),
+				readLogStep(s.Name),
+				step("Or remove it, so that either of the other two can force quorum without a loss", remove),
+			},
+		}
+	}
+
+	text := s.String() + " is offline"
+	steps := []Step{
+		briefly("Switch "+s.Name+" on, check its network, and start pmsApp there", "systemctl start pmsapp"),
+		detail("It rejoins by itself, and its replicas resync. If it does not, read its log", readLog),
+	}
+
+	switch {
+	case a.NoQuorum:
+		text += "; it can be replaced or removed only when the cluster has a quorum again"
+	case a.HasOnlyInSync:
+		text += ", and has the only in-sync replica of some volumes, which return with it"
+		steps = append(steps, step("If it never comes back, go on without the newest writes",
+			"pmsapp volume force VOLUME"))
+	case a.ClusterFull:
+		steps = append(steps, step("If it never comes back, remove it", remove), step("A new machine can then join"))
+	default:
+		steps = append(steps, step("If it never comes back, let a new machine join, and replace it",
+			"pmsapp node replace "+s.Name+" NEW"))
+	}
+
+	return description{summary: "is offline", text: text, steps: steps}
+}
+
+func (a Absence) describeNotJoined(s Subject) description {
+	const summary = "has not joined the new cluster"
+
+	text := s.String() + " has not joined since " +
+		textIf(a.QuorumForced, "the quorum was forced", "the catalog was restored")
+	if a.CanRejoin {
+		return description{
+			summary: summary,
+			text:    text,
+			steps: []Step{
+				advise("Start it where it reaches this node, and let it rejoin", "pmsapp node rejoin "+s.Name),
+				step("If it has lost its state directory, let it join under its old name and with its pools"),
+				step("If it is gone for good, remove it", "pmsapp node remove "+s.Name),
+			},
+		}
+	}
+
+	return description{
+		summary: summary,
+		text:    text + "; it cannot be notified that it is superseded, and could serve old data",
+		steps: []Step{
+			advise("Do not start pmsApp there before you have put its state directory aside. Then let it join",
+				"pmsapp node token"),
+			moveStateStep(s.Name),
+			joinAgainStep(),
+		},
+	}
+}

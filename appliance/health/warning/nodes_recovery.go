@@ -42,21 +42,7 @@ func (r Recovery) forceOnChosen() string {
 }
 
 // Advice returns the steps in the form of a hint, or "" if a majority is alive.
-func (r Recovery) Advice() string {
-	switch r.Procedure {
-	case "":
-		return ""
-	case twonodes.RestoreCatalog:
-		return r.ifGone() + `; no survivor can force quorum, so see "Most catalogs are lost" in the manual`
-	}
-
-	clauses := append([]string{r.ifGone()}, r.caveats()...)
-	if len(r.Others) > 0 {
-		clauses = append(clauses, "then stop pmsApp on "+humanize.Listed(r.Others, "and")+": "+r.StopCommand())
-	}
-
-	return strings.Join(append(clauses, "then "+r.forceOnChosen()+": "+r.forceCommand()), "; ")
-}
+func (r Recovery) Advice() string { return clauses(r.steps(step)) }
 
 // caveats returns what speaks against the chosen node, as clauses.
 func (r Recovery) caveats() (all []string) {
@@ -83,40 +69,24 @@ func (r Recovery) Caveats() string {
 	return strings.Join(sentences, " ")
 }
 
-// addTo adds the way on to a Brief that advises to start the missing nodes.
-func (r Recovery) addTo(b Brief) Brief {
+// steps returns the way on. The parameter as makes the steps that the short advice would need.
+func (r Recovery) steps(as func(string, ...string) Step) []Step {
 	if r.Procedure == "" {
-		return b
-	}
-
-	b.Do += humanize.Plural(r.Missing, " If it is gone for good, make sure that it is off",
-		" If they are gone for good, make sure that they are off")
-
-	if !r.mayForce() {
-		b.Do += `, and see "Most catalogs are lost" in the manual.`
-		return b
-	}
-
-	if len(r.Others) > 0 {
-		b.Do += ", stop pmsApp on " + humanize.Listed(r.Others, "and")
-	}
-
-	b.Do += ", and force quorum on " + r.Chosen + "."
-	b.Command = r.forceCommand()
-
-	return b
-}
-
-// steps returns the way on as manual steps.
-func (r Recovery) steps() []Step {
-	if !r.mayForce() {
 		return nil
 	}
 
-	all := []Step{step(humanize.Capital(r.ifGone()) + ", and not only unreachable.")}
-	if len(r.Others) > 0 {
-		all = append(all, step("Stop pmsApp on "+humanize.Listed(r.Others, "and")+":", r.StopCommand()))
+	all := []Step{as(humanize.Capital(r.ifGone()))}
+	if !r.mayForce() {
+		return append(all, as(`No survivor can force quorum, so see "Most catalogs are lost" in the manual`))
 	}
 
-	return append(all, step("Then "+r.forceOnChosen()+":", r.forceCommand()))
+	all = append(all, detail("It is not enough that a node is unreachable"))
+	for _, caveat := range r.caveats() {
+		all = append(all, step(humanize.Capital(caveat)))
+	}
+	if len(r.Others) > 0 {
+		all = append(all, as("Then stop pmsApp on "+humanize.Listed(r.Others, "and"), r.StopCommand()))
+	}
+
+	return append(all, as("Then "+r.forceOnChosen(), r.forceCommand()))
 }

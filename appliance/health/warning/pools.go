@@ -1,6 +1,7 @@
 package warning
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -13,18 +14,19 @@ import (
 
 // NoPool warns that a storage node has no pool. Its subject is a node.
 var NoPool = declare(declaration[None]{
-	Kind: "no-pool", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
-		{"A storage node has no pool.", "`pmsapp pool add PATH --node N`"}},
-	brief: func(s Subject, _ None) Brief {
-		return NewBrief("has no disk for volumes", "Add one.", "pmsapp pool add PATH --node", s.Name)
-	},
-	text: func(s Subject, _ None) string {
-		return fmt.Sprintf("%s has no pool, so it can hold no volume: make an empty directory on a disk of its own, "+
-			"then run pmsapp pool add /srv/pool1 --node %s", s, s.Name)
-	},
-	remedy: func(s Subject, _ None) *Remedy {
-		return &Remedy{Label: "Add a pool", Command: "pmsapp pool add PATH --node " + s.Name, Path: "/v1/pools",
-			Body: Body{"node": s.Name}, Needs: "path", Effect: "The node stores replicas there."}
+	Kind: "no-pool", Level: Warn, Delay: 15, View: "nodes", Topic: disks,
+	Means: "A storage node has no pool.",
+	describe: func(s Subject, _ None) description {
+		return description{
+			summary: "has no disk for volumes",
+			text:    s.String() + " has no pool, so it can hold no volume",
+			steps: []Step{
+				advise("Add a disk, or an empty directory on one",
+					"pmsapp pool add PATH --node "+s.Name).withRemedy(Remedy{
+					Label: "Add a pool", Path: "/v1/pools", Body: Body{"node": s.Name}, Needs: "path",
+					Effect: "The node stores replicas there."}),
+			},
+		}
 	},
 	effect:   stopsNone + "That node can store no replica of their disks.",
 	resolved: "%s has a disk for volumes",
@@ -45,74 +47,57 @@ type DiskFault struct {
 
 // PoolFailed warns that the disk of a pool is missing, or has failed. Its subject is a pool.
 var PoolFailed = declare(declaration[DiskFault]{
-	Kind: "pool-failed", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
-		{"The disk of a pool is not there.", "Mount it, or plug it in; the node finds it by itself."},
-		{"The disk of a pool fails, hangs or is corrupt.", "See `dmesg`; if it is dead, `pmsapp pool replace`."}},
-	Note: "For a pool without replicas, `pmsapp pool remove` is enough.",
-	brief: func(s Subject, a DiskFault) Brief {
-		if joinedpath.Is(s.Name) {
-			return NewBrief("has failed",
-				"If one of its disks is dead, remove the pool, and then join the others again.", removeCommand(s))
-		}
-
-		command := textIf(a.Removable, removeCommand(s), replaceCommand(s))
-		if a.Since.IsZero() {
-			return NewBrief(textIf(a.Error == "", "is missing", "cannot be opened"),
-				"Plug the disk in, or mount it. If it is dead, "+textIf(a.Removable, "remove it.", "replace it."),
-				command)
-		}
-		return NewBrief("has failed", textIf(a.Removable, "Remove the disk.", "Replace the disk."), command)
-	},
-	text: func(s Subject, a DiskFault) string {
-		switch {
-		case a.Error == "":
-			return s.String() + ": its disk is missing; mount it or plug it in, and the node finds it by itself; " +
-				"if it is dead, run " + a.deadDiskAdvice(s)
-		case a.Since.IsZero():
-			return s.String() + ": " + a.Error + "; if its disk is dead, run " + a.deadDiskAdvice(s)
-		}
-		return fmt.Sprintf("%s: %s since %s: check the disk (dmesg, smartctl -a); if it does not recover, run %s",
-			s, a.Error, second(a.Since), a.deadDiskAdvice(s))
-	},
+	Kind: "pool-failed", Level: Warn, Delay: 5, View: "nodes", Topic: disks,
+	Means:    "The disk of a pool is missing, fails, hangs or is corrupt.",
+	Note:     "A pool without replicas can be removed instead.",
+	describe: describeDiskFault,
+	isByHand: true,
 	effect:   stopsNone + "The data on this disk has one replica less until the disk is back or replaced.",
 	resolved: "%s works again",
 	causes:   func(s Subject, _ DiskFault, d Dependencies) []ID { return d.FaultsBelow(s) },
 	buttons: func(s Subject, _ DiskFault) []Button {
 		return Disk{Node: s.Node, Pools: []string{s.Name}}.replaceButtons()
 	},
-	steps: func(s Subject, a DiskFault) []Step {
-		if joinedpath.Is(s.Name) {
-			return []Step{
-				readKernelLogStep(s.Node),
-				step("If the disk was only unplugged, connect it, and restart the machine."),
-				step("If it is dead, remove the pool:", removeCommand(s)),
-				step("Then join its good disks and a new one:", joinCommand(s.Node)),
-			}
-		}
-
-		steps := []Step{
-			step("Plug the disk of " + s.Name + " in, or mount it. " + s.Node + " finds it by itself."),
-			readKernelLogStep(s.Node),
-			step("If the disk has failed and works again, restart the node. If it is dead, replace it."),
-		}
-		if !a.Removable {
-			return steps
-		}
-
-		return append(steps, step("The pool has no replicas, so you can also do without it:",
-			"pmsapp pool remove "+s.Node+" "+humanize.Word(s.Name)))
-	},
 })
 
-// deadDiskAdvice returns the part of the advice that says which command to run if the pool's disk is dead.
-func (a DiskFault) deadDiskAdvice(s Subject) string {
-	if joinedpath.Is(s.Name) {
-		return rejoinAdvice(s)
+func describeDiskFault(s Subject, a DiskFault) description {
+	d := description{
+		summary: "has failed",
+		text:    fmt.Sprintf("%s: %s since %s", s, a.Error, second(a.Since)),
+		steps: []Step{
+			step("Check the disk (dmesg, smartctl -a): if it recovers, a restart of the node is enough"),
+			readKernelLogStep(s.Node),
+		},
 	}
-	if a.Removable {
-		return fmt.Sprintf("%s (it has no replicas), or %s", removeCommand(s), replaceCommand(s))
+
+	if a.Since.IsZero() {
+		d.summary = textIf(a.Error == "", "is missing", "cannot be opened")
+		d.text = s.String() + ": " + cmp.Or(a.Error, "its disk is missing; the node finds it by itself when it is back")
+		d.steps = []Step{advise("Plug the disk in, or mount it"), readKernelLogStep(s.Node)}
 	}
-	return replaceCommand(s) + " to rebuild its replicas on a new disk"
+
+	remove, replace := "Remove the disk", "Replace the disk"
+	if a.Since.IsZero() {
+		remove, replace = "If it is dead, remove it", "If it is dead, replace it"
+	}
+
+	switch {
+	case joinedpath.Is(s.Name):
+		d.summary = "has failed"
+		d.steps = []Step{
+			readKernelLogStep(s.Node),
+			step("If a disk was only unplugged, connect it, and restart the machine"),
+			advise("If one of its disks is dead, remove the pool, and then join the others again", removeCommand(s)),
+			step("Name its good disks and a new one", "pmsapp pool join "+s.Node+" DISK DISK"),
+		}
+	case a.Removable:
+		d.steps = append(d.steps, advise(remove, removeCommand(s)),
+			step("Or replace it, although it has no replicas", replaceCommand(s)))
+	default:
+		d.steps = append(d.steps, advise(replace, replaceCommand(s)))
+	}
+
+	return d
 }
 
 func removeCommand(s Subject) string {
@@ -132,17 +117,14 @@ type FreeSpace struct {
 
 // PoolFull warns that a pool is full or almost full. Its subject is a pool.
 var PoolFull = declare(declaration[FreeSpace]{
-	Kind: "pool-full", Level: Critical, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
-		{"Less than 2 % of a pool is free.", "[Free some space](RECOVERY.md#a-pool-is-full)"}},
-	Note:     "The warning ends when 4 % are free.",
+	Kind: "pool-full", Level: Critical, Delay: 1, View: "nodes", Topic: disks,
+	Means:    "Less than 2 % of a pool is [free](RECOVERY.md#a-pool-is-full).",
+	Note:     "It ends at 4 %.",
 	Worse:    "Less than 0.5 % of the pool is free.",
 	severity: func(a FreeSpace) int { return severityIf(a.Urgent) },
-	brief:    func(_ Subject, a FreeSpace) Brief { return a.Brief("is almost full") },
-	text: func(s Subject, a FreeSpace) string {
-		if a.Free < 1<<20 {
-			return s.String() + " is full" + a.advice()
-		}
-		return fmt.Sprintf("%s is almost full: %s are free", s, humanize.Bytes(a.Free)) + a.advice()
+	describe: func(s Subject, a FreeSpace) description {
+		return a.describe("is almost full", s.String()+textIf(a.Free < 1<<20, " is full",
+			" is almost full: "+humanize.Bytes(a.Free)+" are free"))
 	},
 	effect:   whenFull,
 	resolved: "%s is no longer almost full",
@@ -159,12 +141,13 @@ type FillLevel struct {
 
 // PoolLow warns that a pool is low on space, before it is almost full. Its subject is a pool.
 var PoolLow = declare(declaration[FillLevel]{
-	Kind: "pool-low", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
-		{"A pool is at least 85 % full.", "The warning names the moves or the disk that it needs."}},
-	Note:  "The warning ends below 83 %.",
-	brief: func(_ Subject, a FillLevel) Brief { return a.Brief(fmt.Sprintf("is %d %% full", a.Percent)) },
-	text: func(s Subject, a FillLevel) string {
-		return fmt.Sprintf("%s is %d %% full: %s are free", s, a.Percent, humanize.Bytes(a.Free)) + a.advice()
+	Kind: "pool-low", Level: Warn, Delay: 5, View: "nodes", Topic: disks,
+	Means: "A pool is at least 85 % full.", Example: None{},
+	Note: "It ends below 83 %.",
+	describe: func(s Subject, a FillLevel) description {
+		summary := fmt.Sprintf("is %d %% full", a.Percent)
+
+		return a.describe(summary, fmt.Sprintf("%s %s: %s are free", s, summary, humanize.Bytes(a.Free)))
 	},
 	effect:   noneSoFar + whenFull,
 	resolved: "%s has more free space again",
@@ -185,22 +168,16 @@ type Forecast struct {
 
 // PoolFills warns that a pool will soon be full at its present growth. Its subject is a pool.
 var PoolFills = declare(declaration[Forecast]{
-	Kind: "pool-fills", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
-		{"A pool will be full within two weeks.", "The warning names the moves or the disk that it needs."}},
-	Note: "The warning begins when 25 % are free, and ends at 30 % or 18 days. A single big copy does not " +
-		"count.",
+	Kind: "pool-fills", Level: Warn, Delay: 5, View: "nodes", Topic: disks,
+	Means: "A pool will be full within two weeks.", Example: None{},
+	Note:     "It begins when 25 % are free, and ends at 30 % or 18 days. A single big copy does not count.",
 	Worse:    "The pool will be full within three days.",
 	severity: func(a Forecast) int { return severityIf(a.Urgent) },
-	brief: func(_ Subject, a Forecast) Brief {
-		return a.Brief("will be full in about " + textIf(a.Days > 1, fmt.Sprint(a.Days, " days"), "a day"))
-	},
-	text: func(s Subject, a Forecast) string {
-		days := "a day"
-		if a.Days > 1 {
-			days = fmt.Sprintf("%d days", a.Days)
-		}
-		return fmt.Sprintf("%s will be full in about %s: it fills by %s a day, and has %s left", s, days,
-			humanize.GiB(a.Growth), humanize.GiB(a.Free)) + a.advice()
+	describe: func(s Subject, a Forecast) description {
+		summary := "will be full in about " + textIf(a.Days > 1, fmt.Sprint(a.Days, " days"), "a day")
+
+		return a.describe(summary, fmt.Sprintf("%s %s: it fills by %s a day, and has %s left", s, summary,
+			humanize.GiB(a.Growth), humanize.GiB(a.Free)))
 	},
 	effect:   noneSoFar + whenFull,
 	resolved: "%s no longer fills up fast",
@@ -210,15 +187,16 @@ var PoolFills = declare(declaration[Forecast]{
 
 // PoolPlace warns that a pool is in a bad location, such as the system disk. Its subject is a pool.
 var PoolPlace = declare(declaration[Report]{
-	Kind: "pool-place", Level: Info, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
-		{"A pool is in a bad place, such as memory or the system's disk.", "Move it to a disk of its own."}},
-	Note: "On the system's disk, a size or a reserve is enough. A container's layer and btrfs count, too. " +
-		"New replicas go there last.",
-	brief: func(s Subject, _ Report) Brief {
-		return NewBrief("is in a place that is not meant for data", "Move it to a disk of its own.",
-			"pmsapp pool replace", s.Node, humanize.Word(s.Name), "NEW")
+	Kind: "pool-place", Level: Info, Delay: 15, View: "nodes", Topic: disks,
+	Means: "A pool is in memory, a container's layer or btrfs, or on the system's disk without a size or a reserve.",
+	Note:  "New replicas go there last.",
+	describe: func(s Subject, a Report) description {
+		return description{
+			summary: "is in a place that is not meant for data",
+			text:    s.String() + ": " + a.Summary,
+			steps:   []Step{briefly("Move it to a disk of its own", replaceCommand(s))},
+		}
 	},
-	text:     func(s Subject, a Report) string { return s.String() + ": " + a.Summary },
 	effect:   stopsNone + "Their replicas there may be slow, or get lost.",
 	resolved: "%s is in a good place now",
 	buttons: func(s Subject, _ Report) []Button {
@@ -244,53 +222,12 @@ type Drain struct {
 
 // Draining reports that replicas are being moved off a node or a pool. Its subject is a node or a pool.
 var Draining = declare(declaration[Drain]{
-	Kind: "draining", Level: Info, Delay: 15, View: "nodes", Topic: inProgress, Cases: []Case{
-		{"Replicas are being moved off a node or a pool.", "Wait, or end the move with `--cancel`."}},
-	Note:     "If nothing moves, look for the event `replica-stuck`.",
+	Kind: "draining", Level: Info, Delay: 15, View: "nodes", Topic: inProgress,
+	Means: "Replicas are being moved off a node or a pool.", Example: None{},
+	Note:     "`--cancel` ends that. If nothing moves, look for the event `replica-stuck`.",
 	Worse:    "No other node has space for a replica.",
 	severity: func(a Drain) int { return severityIf(len(a.NoSpace)+len(a.HeldUp) > 0) },
-	brief: func(s Subject, a Drain) Brief {
-		switch {
-		case len(a.NoSpace) > 0:
-			return NewBrief("cannot be emptied, because no other pool has space", "Add a disk or a node.",
-				"pmsapp pool add PATH --node NODE")
-		case len(a.HeldUp) > 0:
-			return NewBrief("is being "+a.verb()+", but that is held up", "Check what it waits for.",
-				"pmsapp task list")
-		case a.Left > 0 || a.Finishes:
-			return SelfHealing(a.Progress())
-		case s.Type == OfPool:
-			return NewBrief("is empty", "Remove it.", "pmsapp pool remove", s.Node, humanize.Word(s.Name))
-		}
-		return NewBrief("is drained, and gets no replicas", "Remove it, or cancel the drain.", "pmsapp node remove",
-			s.Name)
-	},
-	text: func(s Subject, a Drain) string {
-		left := fmt.Sprintf("%d replicas are left", a.Left)
-		if a.Left == 1 {
-			left = "1 replica is left"
-		}
-		text := fmt.Sprintf("%s is being drained: %s", s, left)
-		remove, drain := "node remove "+s.Name, "node drain "+s.Name
-		if s.Type == OfPool {
-			text = fmt.Sprintf("%s is being evacuated: %s on the node's evacuated pools", s, left)
-			pool := s.Node + " " + humanize.Word(s.Name)
-			remove, drain = "pool remove "+pool, "pool evacuate "+pool
-		}
-		text += a.obstacles()
-		switch {
-		case a.IsGone:
-			text = fmt.Sprintf("%s is removed, and its replicas are being rebuilt", s)
-		case a.Finishes:
-			text += "; the leader removes it when it is empty"
-		case a.Left == 0:
-			text += fmt.Sprintf("; now run pmsapp %s or, if it is to stay in use, pmsapp %s --cancel", remove, drain)
-		}
-		if len(a.HeldUp) > 0 && (len(a.NoSpace) == 0 || len(a.HeldUp) > 1) { // the lack of space is in the text already
-			text += fmt.Sprintf(". It waits: %s; pmsapp %s --cancel ends that", strings.Join(a.HeldUp, "; "), drain)
-		}
-		return text
-	},
+	describe: describeDrain,
 	effect:   stopsNone + "They may be slower while their data is copied.",
 	resolved: "%s is no longer being emptied",
 	causes:   func(s Subject, _ Drain, _ Dependencies) []ID { return []ID{PoolFailed.ID(s), NodeOffline.ID(s)} },
@@ -312,6 +249,56 @@ var Draining = declare(declaration[Drain]{
 			addSpace}
 	},
 })
+
+func describeDrain(s Subject, a Drain) description {
+	remove, drain := "pmsapp node remove "+s.Name, "pmsapp node drain "+s.Name
+	if s.Type == OfPool {
+		remove, drain = removeCommand(s), "pmsapp pool evacuate "+s.Node+" "+humanize.Word(s.Name)
+	}
+
+	d := description{text: a.text(s)}
+	cancel := step("Or cancel that, and keep it in use", drain+" --cancel")
+
+	switch {
+	case len(a.NoSpace) > 0:
+		d.summary = "cannot be emptied, because no other pool has space"
+		d.steps = []Step{advise("Add a disk or a node", "pmsapp pool add PATH --node NODE"), cancel}
+	case len(a.HeldUp) > 0:
+		d.summary = "is being " + a.verb() + ", but that is held up"
+		d.steps = []Step{briefly("Check what it waits for", "pmsapp task list"),
+			step("To end the wait, cancel it", drain+" --cancel")}
+	case a.Left > 0 || a.Finishes:
+		d.summary, d.isSelfHealing = a.Progress(), true
+	default:
+		d.summary = textIf(s.Type == OfPool, "is empty", "is drained, and gets no replicas")
+		d.steps = []Step{advise("Remove it, unless it is to stay in use", remove), cancel}
+	}
+
+	return d
+}
+
+// text says how far the drain is, and what it waits for.
+func (a Drain) text(s Subject) string {
+	left := textIf(a.Left == 1, "1 replica is left", fmt.Sprintf("%d replicas are left", a.Left))
+
+	text := fmt.Sprintf("%s is being drained: %s", s, left)
+	if s.Type == OfPool {
+		text = fmt.Sprintf("%s is being evacuated: %s on the node's evacuated pools", s, left)
+	}
+
+	text += a.obstacles()
+	if a.IsGone {
+		text = s.String() + " is removed, and its replicas are being rebuilt"
+	} else if a.Finishes {
+		text += "; the leader removes it when it is empty"
+	}
+
+	if len(a.HeldUp) > 0 && (len(a.NoSpace) == 0 || len(a.HeldUp) > 1) { // the lack of space is in the text already
+		text += ". It waits: " + strings.Join(a.HeldUp, "; ")
+	}
+
+	return text
+}
 
 // verb says what is being done to the node or the pool.
 func (a Drain) verb() string {

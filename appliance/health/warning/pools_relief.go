@@ -27,16 +27,12 @@ type Outgrown struct {
 }
 
 // Brief returns the Brief of a pool that needs more space.
-func (r Relief) Brief(summary string) Brief {
-	needsDisks := r.DiskSize > 0 || r.CanJoin || r.CanRebuild
+func (r Relief) Brief(summary string) Brief { return r.describe(summary, "").brief() }
 
-	return NewBrief(summary, r.Do, r.Command).WithGuide(textIf(needsDisks, "add-disk", ""))
-}
-
-// advice returns the end of a warning's text.
-func (r Relief) advice() (text string) {
+// describe describes a pool that needs more space. The parameter text says how full it is.
+func (r Relief) describe(summary, text string) description {
 	if r.Writable >= 1<<20 {
-		text = "; its volumes can write " + humanize.Bytes(r.Writable) + " more"
+		text += "; its volumes can write " + humanize.Bytes(r.Writable) + " more"
 	}
 
 	if r.Volume != "" {
@@ -48,20 +44,15 @@ func (r Relief) advice() (text string) {
 			", which you can delete if its files are intact"
 	}
 
-	if r.Do == "" {
-		return text
+	needsDisks := r.DiskSize > 0 || r.CanJoin || r.CanRebuild
+	d := description{summary: summary, text: text, guide: textIf(needsDisks, "add-disk", "")}
+	if r.Do != "" {
+		d.steps = []Step{advise(r.Do, r.Command)}
 	}
 
-	return text + ". " + Problem{Do: r.Do, Command: r.Command}.Todo()
+	return d
 }
 
 func (r Relief) buttons(pool Subject) []Button {
 	return append([]Button{actionButton("rebalance").onlyIf(r.Moves > 0)}, freeSpaceButtons(pool)...)
-}
-
-func joinCommand(node string) string { return "pmsapp pool join " + node + " DISK DISK" }
-
-// rejoinAdvice says how a joined pool gets rid of a bad disk, and keeps its other disks.
-func rejoinAdvice(pool Subject) string {
-	return removeCommand(pool) + ", and then " + joinCommand(pool.Node) + " with its good disks and a new one"
 }

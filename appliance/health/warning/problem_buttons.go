@@ -36,7 +36,8 @@ func (p *Problem) Buttons(hasWarning bool) []api.Button {
 			next = all[at]
 		}
 		all = slices.Delete(all, at, at+1)
-	} else if next.Label == "" && next.Action == "" {
+	} else if next.Label == "" && (next.Action == "" || next.Action == remedyButton().Action) {
+		// A row that does not offer its remedy has a guide for the same step.
 		return all
 	}
 

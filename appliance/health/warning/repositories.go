@@ -13,37 +13,40 @@ type Lock struct {
 
 // LockShort warns that the object locks of backups end sooner than configured. Its subject is a repository.
 var LockShort = declare(declaration[Lock]{
-	Kind: "repository-lock", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
-		{Means: "The locks of backups end sooner than is configured."}},
-	brief: func(s Subject, a Lock) Brief {
-		return NewBrief("locks its backups only until "+minute(a.Until),
-			"Allow its access key to set the retention of objects.", "pmsapp repository show", s.Name)
+	Kind: "repository-lock", Level: Warn, Delay: 15, View: "backups", Topic: backups,
+	Means: "The locks of backups end sooner than is configured.",
+	describe: func(s Subject, a Lock) description {
+		return description{
+			summary: "locks its backups only until " + minute(a.Until),
+			text: fmt.Sprintf("the backups in %s are locked only until %s, and not for %d more days: the locks "+
+				"have not been extended", s, minute(a.Until), a.Days),
+			steps: []Step{
+				advise("Allow its access key s3:GetObjectRetention and s3:PutObjectRetention"),
+				advise("Then see how its jobs go", "pmsapp repository show "+s.Name),
+			},
+		}
 	},
-	text: func(s Subject, a Lock) string {
-		return fmt.Sprintf("the backups in %s are locked only until %s, and not for %d more days: the locks have not "+
-			"been extended; pmsapp repository show %s shows why", s, minute(a.Until), a.Days, s.Name)
-	},
+	isByHand: true,
 	effect:   stopsNone + "An intruder could delete their backups sooner than you expect.",
 	resolved: "%s locks its backups for as long as is configured",
 	causes:   func(s Subject, _ Lock, d Dependencies) []ID { return d.FaultsOfRepository(s.Name) },
 	buttons:  func(s Subject, _ Lock) []Button { return []Button{repositoryButton(s.Name)} },
-	steps: func(Subject, Lock) []Step {
-		return []Step{step("Allow the access key to read and set the retention of objects (s3:GetObjectRetention " +
-			"and s3:PutObjectRetention).")}
-	},
 })
 
 // SheetUnconfirmed warns that nobody has confirmed the recovery sheet. Its subject is a repository.
 var SheetUnconfirmed = declare(declaration[None]{
-	Kind: "repository-sheet", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
-		{"Nobody has confirmed the recovery sheet.", "Print it, and `pmsapp repository confirm NAME`."}},
-	brief: func(s Subject, _ None) Brief {
-		return NewBrief("is useless after a fire without its recovery sheet",
-			"Print the sheet, keep it in another place, and confirm that.", "pmsapp repository confirm", s.Name)
-	},
-	text: func(s Subject, _ None) string {
-		return fmt.Sprintf("the recovery sheet of %s is not confirmed, and without it the backups are lost with the "+
-			"cluster: print it, keep it in another place, and run pmsapp repository confirm %s", s, s.Name)
+	Kind: "repository-sheet", Level: Warn, Delay: 15, View: "backups", Topic: backups,
+	Means: "Nobody has confirmed the recovery sheet.",
+	describe: func(s Subject, _ None) description {
+		return description{
+			summary: "is useless after a fire without its recovery sheet",
+			text: "the recovery sheet of " + s.String() +
+				" is not confirmed, and without it the backups are lost with the cluster",
+			steps: []Step{
+				advise("Print the sheet, keep it in another place, and confirm that",
+					"pmsapp repository confirm "+s.Name),
+			},
+		}
 	},
 	effect:   stopsNone + "If the cluster is lost, nobody can open their backups without the sheet.",
 	resolved: "the recovery sheet of %s is confirmed",
@@ -59,15 +62,16 @@ type Writer struct {
 
 // OtherWriter warns that another cluster has written to a repository. Its subject is a repository.
 var OtherWriter = declare(declaration[Writer]{
-	Kind: "repository-writer", Level: Warn, Delay: 1, View: "backups", Topic: backups, Cases: []Case{
-		{"Somebody else has written there.", "Find out who; `pmsapp repository take-over`."}},
-	brief: func(s Subject, _ Writer) Brief {
-		return NewBrief("gets no backups, because another cluster has written there",
-			"If no other cluster is to write there, take it over.", "pmsapp repository take-over", s.Name)
-	},
-	text: func(s Subject, a Writer) string {
-		return fmt.Sprintf("this cluster makes no backups in %s, because the last writer there was %s: if no other "+
-			"cluster is to write there, run pmsapp repository take-over %s", s, a.Who, s.Name)
+	Kind: "repository-writer", Level: Warn, Delay: 1, View: "backups", Topic: backups,
+	Means: "Somebody else has written there.",
+	describe: func(s Subject, a Writer) description {
+		return description{
+			summary: "gets no backups, because another cluster has written there",
+			text:    fmt.Sprintf("this cluster makes no backups in %s, because the last writer there was %s", s, a.Who),
+			steps: []Step{
+				advise("If no other cluster is to write there, take it over", "pmsapp repository take-over "+s.Name),
+			},
+		}
 	},
 	effect:   noBackups,
 	resolved: "%s is no longer blocked by another cluster",
@@ -83,15 +87,15 @@ type GarbageCollection struct {
 
 // GCOverdue warns that a repository has had no garbage collection for weeks. Its subject is a repository.
 var GCOverdue = declare(declaration[GarbageCollection]{
-	Kind: "repository-cleaning", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
-		{"A repository has had no garbage collection for 14 days, and only grows.", "`pmsapp repository show NAME`"}},
-	brief: func(s Subject, _ GarbageCollection) Brief {
-		return NewBrief("has had no garbage collection for weeks, and only grows", "Check what its jobs wait for.",
-			"pmsapp repository show", s.Name)
-	},
-	text: func(s Subject, a GarbageCollection) string {
-		return fmt.Sprintf("%s has had no garbage collection since %s, so it grows and becomes slow: pmsapp "+
-			"repository show %s shows why", s, minute(a.Last), s.Name)
+	Kind: "repository-cleaning", Level: Warn, Delay: 15, View: "backups", Topic: backups,
+	Means: "A repository has had no garbage collection for 14 days, and only grows.",
+	describe: func(s Subject, a GarbageCollection) description {
+		return description{
+			summary: "has had no garbage collection for weeks, and only grows",
+			text: fmt.Sprintf("%s has had no garbage collection since %s, so it grows and becomes slow", s,
+				minute(a.Last)),
+			steps: []Step{advise("See what its jobs wait for", "pmsapp repository show "+s.Name)},
+		}
 	},
 	effect:   stopsNone + "Their backups become slow, and the repository may fill up.",
 	resolved: "the garbage collection of %s is no longer overdue",
@@ -107,14 +111,18 @@ type Versions struct {
 
 // VersionsKept warns that a bucket keeps deleted backups as old versions. Its subject is a repository.
 var VersionsKept = declare(declaration[Versions]{
-	Kind: "repository-versions", Level: Info, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
-		{"A bucket keeps deleted backups as old versions.", "Give it a lifecycle rule."}},
-	brief: func(Subject, Versions) Brief {
-		return NewBrief("keeps deleted backups, which may cost money", "Give its bucket a lifecycle rule.")
-	},
-	text: func(s Subject, a Versions) string {
-		return fmt.Sprintf("the bucket of %s keeps %d GiB of deleted backups as old versions: give it a lifecycle "+
-			"rule that expires noncurrent versions after %d days; this is checked weekly", s, a.Bytes>>30, a.Days)
+	Kind: "repository-versions", Level: Info, Delay: 15, View: "backups", Topic: backups,
+	Means: "A bucket keeps deleted backups as old versions, because it lacks a lifecycle rule.", Example: None{},
+	describe: func(s Subject, a Versions) description {
+		return description{
+			summary: "keeps deleted backups, which may cost money",
+			text: fmt.Sprintf("the bucket of %s keeps %d GiB of deleted backups as old versions; this is checked "+
+				"weekly", s, a.Bytes>>30),
+			steps: []Step{
+				advise(fmt.Sprintf("Give the bucket a lifecycle rule that expires noncurrent versions after %d days",
+					a.Days)),
+			},
+		}
 	},
 	effect:   "None. The bucket may cost more.",
 	resolved: "%s no longer keeps deleted backups",
@@ -128,25 +136,22 @@ type BucketExpiry struct {
 
 // BucketExpires warns that a lifecycle rule deletes objects that the backups need. Its subject is a repository.
 var BucketExpires = declare(declaration[BucketExpiry]{
-	Kind: "repository-expiry", Level: Critical, Delay: 1, View: "backups", Topic: backups, Cases: []Case{
-		{"A bucket's lifecycle rule will delete the backups.", "Change it; `pmsapp backup verify`."}},
-	brief: func(_ Subject, a BucketExpiry) Brief {
-		return NewBrief("loses its backups to a lifecycle rule from "+minute(a.From),
-			"Let the bucket's rule expire only noncurrent versions, and check again.", "pmsapp backup verify")
+	Kind: "repository-expiry", Level: Critical, Delay: 1, View: "backups", Topic: backups,
+	Means: "A bucket's lifecycle rule will delete the backups.",
+	describe: func(s Subject, a BucketExpiry) description {
+		return description{
+			summary: "loses its backups to a lifecycle rule from " + minute(a.From),
+			text: fmt.Sprintf("a lifecycle rule of the bucket of %s deletes current objects from %s, which "+
+				"destroys even the newest backups", s, minute(a.From)),
+			steps: []Step{
+				advise("Let the rule expire only noncurrent versions"),
+				detail("If it does so already, allow the access key to read the rules (s3:GetLifecycleConfiguration)"),
+				advise("Then check again", "pmsapp backup verify"),
+			},
+		}
 	},
-	text: func(s Subject, a BucketExpiry) string {
-		return fmt.Sprintf("a lifecycle rule of the bucket of %s deletes current objects from %s, which destroys even "+
-			"the newest backups: let it expire only noncurrent versions, and run pmsapp backup verify", s,
-			minute(a.From))
-	},
+	isByHand: true,
 	effect:   "Once the rule has deleted objects, the guests cannot be restored from that repository.",
 	resolved: "the bucket of %s no longer announces the deletion of backups",
 	buttons:  func(s Subject, _ BucketExpiry) []Button { return []Button{repositoryButton(s.Name)} },
-	steps: func(Subject, BucketExpiry) []Step {
-		return []Step{
-			step("At the provider, change the rule so that it expires only noncurrent versions. If it does so " +
-				"already, allow the access key to read the rules (s3:GetLifecycleConfiguration)."),
-			step("Check the repository's backups, which ends this warning."),
-		}
-	},
 })

@@ -1,6 +1,10 @@
 package warning
 
-import "github.com/pmsapp/pmsapp/internal/humanize"
+import (
+	"fmt"
+
+	"github.com/pmsapp/pmsapp/internal/humanize"
+)
 
 // StuckResync has the arguments of the warning ResyncStuck.
 type StuckResync struct {
@@ -70,19 +74,22 @@ func (a StuckResync) advice(s Subject) stuckAdvice {
 
 // ResyncStuck warns that a resync keeps failing. Its subject is a replica.
 var ResyncStuck = declare(declaration[StuckResync]{
-	Kind: "resync-stuck", Level: Warn, Delay: 5, View: "volumes", Topic: service, Cases: []Case{
-		{"A resync, or the creation of a replica, keeps failing.", "The warning says why, and what to do."}},
-	brief: func(s Subject, a StuckResync) Brief {
+	Kind: "resync-stuck", Level: Warn, Delay: 5, View: "volumes", Topic: service,
+	Means: "A resync, or the creation of a replica, keeps failing.", Example: None{},
+	describe: func(s Subject, a StuckResync) description {
 		x := a.advice(s)
-		return NewBrief("cannot be resynced on "+s.Node+", because "+x.reason, x.todo, x.command)
-	},
-	text: func(s Subject, a StuckResync) string {
-		x := a.advice(s)
-		text := "the replica of " + s.String() + " on " + s.Node + " does not get in sync, because " + x.reason
-		if a.Error != "" {
-			text += " (" + a.Error + ")"
+
+		return description{
+			summary: "cannot be resynced on " + s.Node + ", because " + x.reason,
+			text: fmt.Sprintf("the replica of %s on %s does not get in sync, because %s", s, s.Node, x.reason) +
+				textIf(a.Error != "", " ("+a.Error+")", ""),
+			steps: []Step{
+				advise(x.todo, x.command),
+				readLogStep(s.Node),
+				detail("The resync is then repeated. To repeat it at once",
+					"pmsapp volume resync "+humanize.Word(s.Name)),
+			},
 		}
-		return text + ". " + x.todo + " Run " + x.command
 	},
 	effect:   stopsNone + "Their data has too few replicas until the resync succeeds.",
 	resolved: "the resync of %s is no longer stuck",
@@ -92,12 +99,5 @@ var ResyncStuck = declare(declaration[StuckResync]{
 		}
 
 		return d.FaultsOfReplica(s.Name, s.Node)
-	},
-	steps: func(s Subject, _ StuckResync) []Step {
-		return []Step{
-			step("Do what the warning says. The resync is then repeated."),
-			readLogStep(s.Node),
-			step("To repeat it at once:", "pmsapp volume resync "+humanize.Word(s.Name)),
-		}
 	},
 })

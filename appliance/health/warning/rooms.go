@@ -1,7 +1,6 @@
 package warning
 
 import (
-	"fmt"
 	"net/url"
 
 	"github.com/pmsapp/pmsapp/internal/humanize"
@@ -15,21 +14,26 @@ type SharedRoom struct {
 
 // RoomShared warns that volumes have two replicas in one room, although another room could take one.
 var RoomShared = declare(declaration[SharedRoom]{
-	Kind: "room-shared", Level: Warn, Delay: 15, View: "nodes", Topic: service, Cases: []Case{
-		{"Replicas of a volume share a room, although another room could take one.", "Run `pmsapp pool rebalance`."}},
-	Note: "It stays away while the other rooms are offline, have only slower disks, or would get 75 % full.",
-	brief: func(_ Subject, a SharedRoom) Brief {
+	Kind: "room-shared", Level: Warn, Delay: 15, View: "nodes", Topic: service,
+	Means:   "Replicas of a volume share a room, although another room could take one.",
+	Example: SharedRoom{Volumes: []string{"NAME"}},
+	Note:    "It stays away while the other rooms are offline, have only slower disks, or would get 75 % full.",
+	describe: func(_ Subject, a SharedRoom) description {
+		text := "replicas of " + humanize.Names(a.Volumes) + " share a room"
 		if a.Moving {
-			return SelfHealing("is moving replicas to other rooms")
+			return description{
+				summary:       "is moving replicas to other rooms",
+				text:          text + " until their moves have ended",
+				steps:         []Step{step("See the progress", "pmsapp task list")},
+				isSelfHealing: true,
+			}
 		}
 
-		return NewBrief("has volumes whose replicas share a room", "Spread them over the rooms.",
-			"pmsapp pool rebalance")
-	},
-	text: func(_ Subject, a SharedRoom) string {
-		return fmt.Sprintf("replicas of %s share a room%s", humanize.Names(a.Volumes), textIf(a.Moving,
-			" until their moves have ended; pmsapp task list shows the progress",
-			", although another room could take one: pmsapp pool rebalance spreads them"))
+		return description{
+			summary: "has volumes whose replicas share a room",
+			text:    text + ", although another room could take one",
+			steps:   []Step{advise("Spread them over the rooms", "pmsapp pool rebalance")},
+		}
 	},
 	effect:   noneSoFar + "If that room fails, its volumes may stop, and a fire there may destroy them.",
 	resolved: "no volume waits to be spread over rooms that can take it",
@@ -45,14 +49,14 @@ var RoomShared = declare(declaration[SharedRoom]{
 
 // RoomUnset says that a storage node has no room, although other nodes have one. Its subject is the node.
 var RoomUnset = declare(declaration[None]{
-	Kind: "room-unset", Level: Info, Delay: 15, View: "nodes", Topic: inProgress, Cases: []Case{
-		{"A storage node has no room, although other nodes have one.", "Set its room."}},
-	brief: func(s Subject, _ None) Brief {
-		return NewBrief("is not assigned to a room", "Set its room.", "pmsapp node set", s.Name, "--room WORD")
-	},
-	text: func(s Subject, _ None) string {
-		return fmt.Sprintf("%s is not assigned to a room, so it counts as being in none of the others: "+
-			"pmsapp node set %s --room WORD", s, s.Name)
+	Kind: "room-unset", Level: Info, Delay: 15, View: "nodes", Topic: inProgress,
+	Means: "A storage node has no room, although others have one.",
+	describe: func(s Subject, _ None) description {
+		return description{
+			summary: "is not assigned to a room",
+			text:    s.String() + " is not assigned to a room, so it counts as being in none of the others",
+			steps:   []Step{advise("Set its room", "pmsapp node set "+s.Name+" --room WORD")},
+		}
 	},
 	effect:   noneSoFar + "If it stands beside another node, all replicas of a volume may be in one room.",
 	resolved: "%s no longer needs its room to be set",

@@ -32,42 +32,57 @@ type MissedSnapshot struct {
 }
 
 // Trouble says what is wrong, without the name of the schedule.
-func (a MissedSnapshot) Trouble(s Subject) string {
+func (a MissedSnapshot) Trouble(s Subject) string { return a.describe(s).fullText() }
+
+func (a MissedSnapshot) describe(s Subject) description {
+	show := []Step{briefly("See why", "pmsapp schedule show "+humanize.Arguments("", a.Schedule))}
+
 	switch {
 	case a.Cause == ScheduleZone:
-		return fmt.Sprintf("its time zone %.64q is not known, so it follows UTC: pmsapp schedule set %s",
-			a.Reason, humanize.Arguments("--zone ZONE", a.Schedule))
+		return description{
+			summary: "has an unknown time zone, and follows UTC",
+			text:    fmt.Sprintf("its time zone %.64q is not known, so it follows UTC", a.Reason),
+			steps: []Step{
+				advise("Name another one", "pmsapp schedule set "+humanize.Arguments("--zone ZONE", a.Schedule)),
+			},
+		}
 	case a.Cause == SchedulePruning:
-		return "its old snapshots could not be deleted, which is tried again after the next one: " + a.Reason
+		return description{
+			summary: "could not delete its old snapshots",
+			text:    "its old snapshots could not be deleted, which is tried again after the next one: " + a.Reason,
+			steps:   show,
+		}
 	case s.Type == OfVolume:
-		return fmt.Sprintf("%s was left out of the last snapshot: %s", s, a.Reason)
+		return description{
+			summary: "was left out of the last snapshot",
+			text:    fmt.Sprintf("%s was left out of the last snapshot: %s", s, a.Reason),
+			steps:   show,
+		}
 	}
-	return fmt.Sprintf("a snapshot has been overdue since %s: %s", minute(a.Due), a.Reason)
+
+	return description{
+		summary: "makes no snapshots",
+		text:    "a snapshot has been overdue since " + minute(a.Due) + ": " + a.Reason,
+		steps:   show,
+	}
 }
 
 // ScheduleFails warns that a schedule does not work. Its subject is a schedule that makes no snapshots, or a volume
 // that a schedule has left out.
 var ScheduleFails = declare(declaration[MissedSnapshot]{
-	Kind: "schedule", Level: Warn, Delay: 5, View: "schedules", Topic: service, Cases: []Case{
-		{"A schedule makes no snapshots, or not of all volumes.", "`pmsapp schedule show NAME`."},
-		{"A schedule has an unknown time zone, or deletes nothing.", "`pmsapp schedule show NAME`."}},
-	Note: "A snapshot is 10 minutes overdue, or a volume could not have one, for instance because it was " +
-		"unavailable, or is a full share. It gets its snapshot as soon as it can.",
+	Kind: "schedule", Level: Warn, Delay: 5, View: "schedules", Topic: service,
+	Means:    "A schedule is 10 minutes late, has left a volume out, has an unknown time zone, or deletes nothing.",
+	Example:  MissedSnapshot{Schedule: "NAME"},
+	Note:     "A volume that was unavailable, or is a full share, gets its snapshot as soon as it can.",
 	Worse:    "A snapshot has been overdue for a day.",
 	part:     func(a MissedSnapshot) string { return strings.TrimSpace(a.Schedule + " " + string(a.Cause)) },
 	severity: func(a MissedSnapshot) int { return severityIf(a.ForADay) },
-	brief: func(s Subject, a MissedSnapshot) Brief {
-		summary := textIf(s.Type == OfVolume, "was left out of the last snapshot", "makes no snapshots")
-		switch a.Cause {
-		case ScheduleZone:
-			return NewBrief("has an unknown time zone, and follows UTC", "Name another one.", "pmsapp schedule set",
-				humanize.Arguments("--zone ZONE", a.Schedule))
-		case SchedulePruning:
-			summary = "could not delete its old snapshots"
-		}
-		return NewBrief(summary, "Look up the reason.", "pmsapp schedule show", humanize.Arguments("", a.Schedule))
+	describe: func(s Subject, a MissedSnapshot) description {
+		d := a.describe(s)
+		d.text = "schedule " + a.Schedule + ": " + d.text
+
+		return d
 	},
-	text:     func(s Subject, a MissedSnapshot) string { return "schedule " + a.Schedule + ": " + a.Trouble(s) },
 	effect:   stopsNone + "They get no new snapshots to roll back to, and no backups of these.",
 	resolved: "%s no longer misses its snapshots",
 	causes: func(s Subject, _ MissedSnapshot, _ Dependencies) []ID {
@@ -85,20 +100,23 @@ type TooManySnapshots struct {
 // ScheduleLimit warns that schedules will keep more snapshots than the maximum number allowed. Its subject is a volume,
 // or the cluster if all volumes together will have too many snapshots.
 var ScheduleLimit = declare(declaration[TooManySnapshots]{
-	Kind: "schedule-limit", Level: Warn, Delay: 5, View: "schedules", Topic: inProgress, Cases: []Case{
-		{"Schedules will keep more snapshots than are allowed.", "Keep fewer: `pmsapp schedule set`."}},
-	brief: func(Subject, TooManySnapshots) Brief {
-		return NewBrief("will have more snapshots than are allowed", "Let the schedules keep fewer.",
-			"pmsapp schedule list")
-	},
-	text: func(s Subject, a TooManySnapshots) string {
+	Kind: "schedule-limit", Level: Warn, Delay: 5, View: "schedules", Topic: inProgress,
+	Means: "Schedules will keep more snapshots than are allowed.",
+	describe: func(s Subject, a TooManySnapshots) description {
 		who, limit := "all volumes together", catalog.MaxAllSnapshots
 		if s.Type == OfVolume {
 			who, limit = s.String(), catalog.MaxSnapshots
 		}
-		return fmt.Sprintf("%s will need %d snapshots, but the limit is %d, and from then on nobody can make a "+
-			"snapshot: let %s keep fewer (pmsapp schedule set)", who, a.Snapshots, limit,
-			strings.Join(a.Schedules, " or "))
+
+		return description{
+			summary: "will have more snapshots than are allowed",
+			text: fmt.Sprintf("%s will need %d snapshots, but the limit is %d, and from then on nobody can make a "+
+				"snapshot", who, a.Snapshots, limit),
+			steps: []Step{
+				briefly("Let the schedules keep fewer", "pmsapp schedule list"),
+				step("Let "+strings.Join(a.Schedules, " or ")+" keep fewer", "pmsapp schedule set NAME --keep-last N"),
+			},
+		}
 	},
 	effect:   noneSoFar + "At the limit, guests get no new snapshots.",
 	resolved: "%s stays within the limit of snapshots",
@@ -119,20 +137,18 @@ type Pause struct {
 
 // SchedulePaused warns that a schedule is paused. Its subject is a schedule.
 var SchedulePaused = declare(declaration[Pause]{
-	Kind: "schedule-paused", Level: Info, Delay: 15, View: "schedules", Topic: inProgress, Cases: []Case{
-		{"A schedule is paused, and has missed a snapshot for a day.", "`pmsapp schedule resume NAME`"}},
-	brief: func(s Subject, _ Pause) Brief {
-		return NewBrief("is paused, and makes no snapshots", "Resume it.", "pmsapp schedule resume",
-			humanize.Arguments("", s.Name))
-	},
-	text: func(s Subject, a Pause) string {
-		return fmt.Sprintf("%s is paused, and has made no snapshots since %s: pmsapp schedule resume %s", s,
-			minute(a.Last), humanize.Arguments("", s.Name))
-	},
-	remedy: func(s Subject, _ Pause) *Remedy {
-		return &Remedy{Label: "Resume", Command: "pmsapp schedule resume " + humanize.Arguments("", s.Name),
-			Path: pathOf("schedules", s),
-			Body: Body{"paused": false}, Effect: "Snapshots are made and deleted again."}
+	Kind: "schedule-paused", Level: Info, Delay: 15, View: "schedules", Topic: inProgress,
+	Means: "A schedule is paused, and has missed a snapshot for a day.",
+	describe: func(s Subject, a Pause) description {
+		return description{
+			summary: "is paused, and makes no snapshots",
+			text:    fmt.Sprintf("%s is paused, and has made no snapshots since %s", s, minute(a.Last)),
+			steps: []Step{
+				advise("Resume it", "pmsapp schedule resume "+humanize.Arguments("", s.Name)).withRemedy(Remedy{
+					Label: "Resume", Path: pathOf("schedules", s), Body: Body{"paused": false},
+					Effect: "Snapshots are made and deleted again."}),
+			},
+		}
 	},
 	effect:   stopsNone + "They get no snapshots or backups from it.",
 	resolved: "%s is no longer paused",

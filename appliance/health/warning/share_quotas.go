@@ -22,27 +22,26 @@ type QuotaLevel struct {
 
 // QuotaNear warns that users of a share have used all or most of their quotas. Its subject is a volume.
 var QuotaNear = declare(declaration[QuotaLevels]{
-	Kind: "share-quota", Level: Warn, Delay: 5, View: "shares", Topic: disks, Cases: []Case{
-		{"A user has used 90 % of a quota.", "Have files deleted, or run `pmsapp share quota`."}},
+	Kind: "share-quota", Level: Warn, Delay: 5, View: "shares", Topic: disks,
+	Means: "A user has used 90 % of a quota.", Example: QuotaLevels{First: []QuotaLevel{{UID: 1000}}, Count: 1},
 	Worse:    "More users are near their limits, or at them.",
 	severity: func(a QuotaLevels) int { return a.Count + a.Full },
-	brief: func(s Subject, a QuotaLevels) Brief {
-		who := fmt.Sprintf("has user %d near the quota", a.First[0].UID)
-		if a.Count > 1 {
-			who = fmt.Sprintf("has %d users near their quotas", a.Count)
-		}
-
-		return NewBrief(who, "Ask them to delete files, or raise the quota.", "pmsapp share show", s.Name).
-			WithSubject("share " + s.Name)
-	},
-	text: func(s Subject, a QuotaLevels) string {
+	describe: func(s Subject, a QuotaLevels) description {
 		var users []string
 		for _, u := range a.First {
 			users = append(users, fmt.Sprintf("user %d has used %d %% of %s", u.UID, u.Percent, humanize.Size(u.Limit)))
 		}
 
-		return fmt.Sprintf("in share %s, %s; have files deleted, or run pmsapp share quota %s SIZE --user %d", s.Name,
-			humanize.Abridged(users, a.Count), s.Name, a.First[0].UID)
+		return description{
+			summary: textIf(a.Count > 1, fmt.Sprintf("has %d users near their quotas", a.Count),
+				fmt.Sprintf("has user %d near the quota", a.First[0].UID)),
+			who:  "share " + s.Name,
+			text: "in share " + s.Name + ", " + humanize.Abridged(users, a.Count),
+			steps: []Step{
+				advise("Have files deleted, or raise the quota",
+					fmt.Sprintf("pmsapp share quota %s SIZE --user %d", s.Name, a.First[0].UID)),
+			},
+		}
 	},
 	effect:   "At the limit, these people cannot save new data. The others go on.",
 	resolved: "no user of %s is near a quota any more",

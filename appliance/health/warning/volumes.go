@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net"
-	"strings"
 
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
@@ -29,24 +28,31 @@ type Wait struct {
 
 // VolumeWaits warns that the I/O of a volume is blocked, or soon will be. Its subject is a volume.
 var VolumeWaits = declare(declaration[Wait]{
-	Kind: "volume-waits", Level: Critical, Delay: 1, View: "volumes", Topic: service, Cases: []Case{
-		{"A volume is unavailable, or soon will be.", "Bring back the node or pool that the warning names."}},
-	Note:     "If it never comes back, see [RECOVERY](RECOVERY.md#both-storage-nodes-were-down).",
+	Kind: "volume-waits", Level: Critical, Delay: 1, View: "volumes", Topic: service,
+	Means: "A volume is unavailable, or soon will be, until the named node or pool is back, or it is " +
+		"[forced](RECOVERY.md#both-storage-nodes-were-down).",
 	Worse:    "The I/O of hosts pauses.",
 	severity: func(a Wait) int { return severityIf(a.Cause != WillWait) },
-	brief: func(s Subject, a Wait) Brief {
-		return NewBrief(textIf(a.Cause == NotServed, "is unavailable", "cannot read or write"),
-			"Check what it waits for.", "pmsapp volume show", s.Name)
-	},
-	text: func(s Subject, a Wait) string {
+	describe: func(s Subject, a Wait) description {
+		text := fmt.Sprintf("%s: its I/O will wait: no in-sync replica can be reached (%s)", s, a.Reason)
 		switch a.Cause {
 		case NotServed:
-			return fmt.Sprintf("%s is unavailable: %s", s, a.Reason)
+			text = fmt.Sprintf("%s is unavailable: %s", s, a.Reason)
 		case HoldsIO:
-			return fmt.Sprintf("the I/O of %s is paused: %s", s, a.Reason)
+			text = fmt.Sprintf("the I/O of %s is paused: %s", s, a.Reason)
 		}
-		return fmt.Sprintf("%s: its I/O will wait: no in-sync replica can be reached (%s)", s, a.Reason)
+
+		return description{
+			summary: textIf(a.Cause == NotServed, "is unavailable", "cannot read or write"),
+			text:    text,
+			steps: []Step{
+				briefly("Check what it waits for", "pmsapp volume show "+s.Name),
+				detail("Start the node, or plug in the disk, that the warning names. I/O then resumes by itself"),
+				detail("Force an older replica only if that node or disk is lost permanently"),
+			},
+		}
 	},
+	isByHand: true,
 	effect:   "The guest's I/O waits until its disk is available again. Nothing is lost.",
 	resolved: "%s can read and write again",
 	causes: func(s Subject, _ Wait, d Dependencies) []ID {
@@ -55,12 +61,6 @@ var VolumeWaits = declare(declaration[Wait]{
 	buttons: func(s Subject, a Wait) []Button {
 		force := guideButton("Force an older replica…", "force", choices{"volume": s.Name})
 		return []Button{force.onlyIf(a.Cause == NotServed), volumeButton()}
-	},
-	steps: func(Subject, Wait) []Step {
-		return []Step{
-			step("Start the node, or plug in the disk, that the warning names. I/O then resumes by itself."),
-			step("Force an older replica only if that node or disk is lost permanently."),
-		}
 	},
 })
 
@@ -79,9 +79,6 @@ type HostsWithoutPath struct {
 	Refused bool `json:"refused,omitempty"`
 }
 
-// admitPath is the advice for hosts that are Refused.
-const admitPath = "register its key on every path, and take the reservation over if it admits only one path"
-
 // mountAddress says where a client should mount a share.
 func (a HostsWithoutPath) mountAddress() string {
 	if address, _, err := net.SplitHostPort(a.Virtual); err == nil {
@@ -91,75 +88,72 @@ func (a HostsWithoutPath) mountAddress() string {
 	return "a virtual address (virtual.portal in pmsapp.toml)"
 }
 
-// Todo says what an admin must do so that the hosts can reach the volume.
-func (a HostsWithoutPath) Todo(volume string) string {
-	switch {
-	case a.Refused:
-		return "a host has to " + admitPath
-	case !a.Leads:
-		return fmt.Sprintf("a host with multipath has to log in at %s, too; for a host with one path, such as QEMU, "+
-			"type pmsapp volume set %s --server leader", a.Portal, volume)
-	case a.Virtual != "":
-		return fmt.Sprintf("a host with one path has to log in at the virtual address %s, and a host with multipath "+
-			"at every node", a.Virtual)
-	}
-	return "a host with multipath has to log in at every node; a host with one path has to log in at " + a.Portal
-}
-
 // HostPath warns that a connected host has no path to a volume. Its subject is a volume.
 var HostPath = declare(declaration[HostsWithoutPath]{
-	Kind: "host-path", Level: Critical, Delay: 1, View: "volumes", Topic: service, Cases: []Case{
-		{"A connected host has no session or mount at its volume's server.", "The warning says where to connect."},
-		{"A SCSI reservation admits a host only on its paths to other nodes.", "Register its key on every path."}},
+	Kind: "host-path", Level: Critical, Delay: 1, View: "volumes", Topic: service,
+	Means: "A connected host has no session or mount at its volume's server.", Example: None{},
+	Or: []Case{{"A SCSI reservation admits a host only on its paths to other nodes.",
+		HostsWithoutPath{Hosts: []string{"HOST"}, Refused: true}}},
 	Worse:    "Another host cannot use the volume.",
 	severity: func(a HostsWithoutPath) int { return len(a.Hosts) },
-	brief: func(s Subject, a HostsWithoutPath) Brief {
-		const summary = "has a host that is connected to the wrong node"
-		if a.MountedAt != "" {
-			return NewBrief("is mounted at "+a.MountedAt+", which does not lead",
-				"Mount it at "+a.mountAddress()+". Until then, let "+a.MountedAt+" lead.", "pmsapp leader transfer",
-				a.MountedAt)
-		}
-		if a.Refused {
-			return NewBrief("has a SCSI reservation that refuses a host's path", "Let the host "+admitPath+".")
-		}
-		if !a.Leads {
-			return NewBrief(summary, "Let the leader serve it.", "pmsapp volume set", s.Name, "--server leader")
-		}
-		return NewBrief(summary, "Let the host log in at "+cmp.Or(a.Virtual, a.Portal)+".")
-	},
-	text: func(s Subject, a HostsWithoutPath) string {
-		if a.MountedAt != "" {
-			return fmt.Sprintf("%s cannot use %s at an address of %s, because only the leader %s serves shares: "+
-				"mount it at %s", humanize.Names(a.Hosts), s, a.MountedAt, a.Server, a.mountAddress())
-		}
-		if a.Refused {
-			return fmt.Sprintf("the SCSI reservation of %s admits %s only on paths to other nodes than its server: %s",
-				s, humanize.Names(a.Hosts), a.Todo(s.Name))
-		}
-		return fmt.Sprintf("%s %s connected, but cannot use %s without a session with %s, which serves it: %s",
-			humanize.Names(a.Hosts), humanize.Plural(a.Hosts, "is", "are"), s, a.Server, a.Todo(s.Name))
-	},
+	describe: describeMissingPath,
+	isByHand: true,
 	effect:   "Guests on that host cannot use their disks.",
 	resolved: "no connected host lacks a path to %s",
 	buttons: func(_ Subject, a HostsWithoutPath) []Button {
 		return []Button{actionButton("serve-by-leader").onlyIf(!a.Leads && !a.Refused), volumeButton()}
 	},
-	steps: func(_ Subject, a HostsWithoutPath) []Step {
-		if a.MountedAt != "" {
-			return []Step{step("Unmount the share on that host, and mount it at " + a.mountAddress() + ".")}
-		}
-		if a.Refused {
-			return []Step{step("Let the host " + admitPath + ". The volume's page shows where it is registered.")}
-		}
-		return []Step{
-			step("A host with multipath has to log in at " + textIf(a.Leads, "every node", a.Portal+", too") + "."),
-			step(textIf(a.Leads,
-				"A host with one path has to log in at "+cmp.Or(a.Virtual, a.Portal, "a virtual address")+".",
-				"For a host with one path, such as QEMU, let the leader serve the volume.")),
-		}
-	},
 })
+
+func describeMissingPath(s Subject, a HostsWithoutPath) description {
+	hosts := humanize.Names(a.Hosts)
+	if a.MountedAt != "" {
+		return description{
+			summary: "is mounted at " + a.MountedAt + ", which does not lead",
+			text: fmt.Sprintf("%s cannot use %s at an address of %s, because only the leader %s serves shares",
+				hosts, s, a.MountedAt, a.Server),
+			steps: []Step{
+				advise("Mount it at " + a.mountAddress()),
+				advise("Until then, let "+a.MountedAt+" lead", "pmsapp leader transfer "+a.MountedAt),
+			},
+		}
+	}
+
+	if a.Refused {
+		return description{
+			summary: "has a SCSI reservation that refuses a host's path",
+			text: fmt.Sprintf("the SCSI reservation of %s admits %s only on paths to other nodes than its server",
+				s, hosts),
+			steps: []Step{
+				advise("Let the host register its key on every path, and take the reservation over if it admits only " +
+					"one path"),
+				detail("The volume's page shows where it is registered"),
+			},
+		}
+	}
+
+	d := description{
+		summary: "has a host that is connected to the wrong node",
+		text: fmt.Sprintf("%s %s connected, but cannot use %s without a session with %s, which serves it", hosts,
+			humanize.Plural(a.Hosts, "is", "are"), s, a.Server),
+		steps: []Step{
+			step("A host with multipath has to log in at " + a.Portal + ", too"),
+			advise("For a host with one path, such as QEMU, let the leader serve it", serveByLeaderCommand(s)),
+		},
+	}
+
+	if a.Leads {
+		address := textIf(a.Virtual != "", "the virtual address "+a.Virtual, a.Portal)
+		d.steps = []Step{advise("A host with one path has to log in at " + address +
+			", and a host with multipath at every node")}
+	}
+
+	return d
+}
+
+func serveByLeaderCommand(volume Subject) string {
+	return "pmsapp volume set " + volume.Name + " --server leader"
+}
 
 // ServerCause says why the node that an admin has chosen cannot serve a volume.
 type ServerCause string
@@ -198,42 +192,36 @@ func (h SinglePathHost) Who() string { return cmp.Or(string(h), "the hosts of it
 
 // UseAllNodes returns the advice, with its CLI command, that lets the host use the iSCSI portals of all nodes.
 func (h SinglePathHost) UseAllNodes(volume string) string {
-	const only = "only if all its hosts have multipath, which QEMU and the guests of the Proxmox plugin never have: "
-	if h == "" {
-		return only + "pmsapp lun export " + volume + " --change --paths nodes"
-	}
-	return only + "pmsapp host set " + string(h) + " --paths nodes"
+	return clauses([]Step{h.useAllNodes(volume)})
 }
 
-// Todo returns the CLI commands with which an admin can either give the volume to the leader, or enable the chosen node
-// to serve it.
-func (a Obstacle) Todo(volume string) string {
-	leader := "pmsapp volume set " + volume + " --server leader"
-	switch {
-	case a.Cause == ServerRemoved:
-		return leader
-	case a.Cause == ServerNoReplica:
-		return fmt.Sprintf("pmsapp volume replica add %s --node %s, or %s", volume, a.Chosen, leader)
-	}
-	return leader + "; or, " + a.Host.UseAllNodes(volume)
+func (h SinglePathHost) useAllNodes(volume string) Step {
+	return step("Only if all its hosts have multipath, which QEMU and the guests of the Proxmox plugin never have",
+		textIf(h == "", "pmsapp lun export "+volume+" --change", "pmsapp host set "+string(h))+" --paths nodes")
 }
 
 // VolumeServer warns that the node that an admin has chosen cannot serve a volume. Its subject is a volume.
 var VolumeServer = declare(declaration[Obstacle]{
-	Kind: "volume-server", Level: Info, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
-		{"The leader serves a volume, and not the node that you have chosen.", "The warning has the command."}},
-	brief: func(s Subject, _ Obstacle) Brief {
-		return NewBrief("cannot be served by the node that was chosen", "Leave it with the leader.",
-			"pmsapp volume set", s.Name, "--server leader")
-	},
-	text: func(s Subject, a Obstacle) string {
-		return fmt.Sprintf("%s is served by the leader: %s was chosen, but %s; to change that: %s", s, a.Chosen,
-			a.Why(), a.Todo(s.Name))
-	},
-	remedy: func(s Subject, _ Obstacle) *Remedy {
-		return &Remedy{Label: "Leave it with the leader", Command: "pmsapp volume set " + s.Name + " --server leader",
-			Path: pathOf("volumes", s) + "/server", Body: Body{"server": "leader"},
-			Effect: "The leader goes on serving the volume. Hosts notice nothing."}
+	Kind: "volume-server", Level: Info, Delay: 15, View: "volumes", Topic: service,
+	Means: "The leader serves a volume, and not the node that you have chosen.",
+	describe: func(s Subject, a Obstacle) description {
+		steps := []Step{advise("Leave it with the leader", serveByLeaderCommand(s)).withRemedy(Remedy{
+			Label: "Leave it with the leader", Path: pathOf("volumes", s) + "/server", Body: Body{"server": "leader"},
+			Effect: "The leader goes on serving the volume. Hosts notice nothing."})}
+
+		switch a.Cause {
+		case ServerNoReplica:
+			steps = append(steps, step("Or add a replica there",
+				"pmsapp volume replica add "+s.Name+" --node "+a.Chosen))
+		case ServerOnePath:
+			steps = append(steps, a.Host.useAllNodes(s.Name))
+		}
+
+		return description{
+			summary: "cannot be served by the node that was chosen",
+			text:    fmt.Sprintf("%s is served by the leader: %s was chosen, but %s", s, a.Chosen, a.Why()),
+			steps:   steps,
+		}
 	},
 	effect:   stopsNone + "Their I/O may take a longer way.",
 	resolved: "%s is served as was chosen",
@@ -251,39 +239,37 @@ type Source struct {
 
 // CloneSource warns that a deleted volume that clones need is unavailable. Its subject is a deleted volume.
 var CloneSource = declare(declaration[Source]{
-	Kind: "clone-source", Level: Warn, Delay: 5, View: "volumes", Topic: service, Cases: []Case{
-		{"A deleted volume that clones need is unavailable.", "Bring its disks back."}},
-	Note: "The clones work, but get no new replicas. If the disks are lost, run `pmsapp volume purge ID " +
-		"--flatten`.",
+	Kind: "clone-source", Level: Warn, Delay: 5, View: "volumes", Topic: service,
+	Means: "A deleted volume that clones need is unavailable.", Example: Source{Clones: []string{"CLONE"}},
+	Note:     "The clones work, but get no new replicas.",
 	Worse:    "All disks of the deleted volume have failed.",
 	part:     func(a Source) string { return a.ID }, // several deleted volumes can have the same name
 	severity: func(a Source) int { return severityIf(a.Reason == "" && len(a.Offline) == 0) },
-	brief: func(Subject, Source) Brief {
-		return NewBrief("is deleted and out of reach, but clones need it", "Bring its disks back.")
-	},
-	text: func(s Subject, a Source) string {
+	describe: func(s Subject, a Source) description {
 		why := "all its disks have failed"
 		if a.Reason != "" {
 			why = a.Reason
 		} else if len(a.Offline) > 0 {
 			why = "waits for node " + humanize.Listed(a.Offline, "or")
 		}
-		return fmt.Sprintf("%s is deleted, but %s cannot get new replicas without it: %s; if its disks never come "+
-			"back, run pmsapp volume purge %s --flatten, and the clones copy what can still be read", s,
-			humanize.Names(a.Clones), why, a.ID)
+
+		return description{
+			summary: "is deleted and out of reach, but clones need it",
+			text: fmt.Sprintf("%s is deleted, but %s cannot get new replicas without it: %s", s,
+				humanize.Names(a.Clones), why),
+			steps: []Step{
+				advise("Bring its disks back"),
+				step("Only if they never come back, let the clones copy what can still be read",
+					"pmsapp volume purge "+a.ID+" --flatten"),
+			},
+		}
 	},
+	isByHand: true,
 	effect:   stopsNone + "The clones get no new replicas.",
 	resolved: "no clone waits for the deleted %s any more",
 	causes:   func(_ Subject, a Source, _ Dependencies) []ID { return nodesOffline(a.Offline...) },
 	affects:  func(_ Subject, a Source) []Subject { return volumesNamed(a.Clones) },
 	buttons:  func(Subject, Source) []Button { return []Button{actionButton("purge-source")} },
-	steps: func(_ Subject, a Source) []Step {
-		return []Step{
-			step(textIf(len(a.Offline) > 0, "Start "+strings.Join(a.Offline, " or ")+".",
-				"Plug in the disks of the deleted volume.")),
-			step("Only if they never come back, let the clones copy what can still be read."),
-		}
-	},
 })
 
 // TargetNameClash has the arguments of the warning TargetName.
@@ -293,20 +279,19 @@ type TargetNameClash struct {
 
 // TargetName warns that two volumes would have the same iSCSI target name. Its subject is a volume.
 var TargetName = declare(declaration[TargetNameClash]{
-	Kind: "target-name", Level: Warn, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
-		{"Two volumes' names differ only in case.", "Rename one: `pmsapp volume rename V NEW`"}},
-	Note: "Until then hosts reach only one of them.",
-	brief: func(s Subject, _ TargetNameClash) Brief {
-		return NewBrief("is hidden from hosts by a volume with almost the same name", "Rename it.",
-			"pmsapp volume rename", s.Name, "NEW")
-	},
-	text: func(s Subject, a TargetNameClash) string {
-		return fmt.Sprintf("%s is exported and has no target: hosts cannot tell its name from that of %s; to give "+
-			"it one, run pmsapp volume rename %s NEW", s, a.Other, s.Name)
-	},
-	remedy: func(s Subject, _ TargetNameClash) *Remedy {
-		return &Remedy{Label: "Rename", Command: "pmsapp volume rename " + s.Name + " NEW", Body: Body{}, Needs: "name",
-			Path: pathOf("volumes", s) + "/rename", Effect: "The volume gets a target with the new name."}
+	Kind: "target-name", Level: Warn, Delay: 15, View: "volumes", Topic: service,
+	Means: "Two volumes' names differ only in case, so hosts reach only one.",
+	describe: func(s Subject, a TargetNameClash) description {
+		return description{
+			summary: "is hidden from hosts by a volume with almost the same name",
+			text: fmt.Sprintf("%s is exported and has no target: hosts cannot tell its name from that of %s", s,
+				a.Other),
+			steps: []Step{
+				advise("Rename it", "pmsapp volume rename "+s.Name+" NEW").withRemedy(Remedy{
+					Label: "Rename", Path: pathOf("volumes", s) + "/rename", Body: Body{}, Needs: "name",
+					Effect: "The volume gets a target with the new name."}),
+			},
+		}
 	},
 	effect:   "Guests cannot use the hidden volume.",
 	resolved: "%s is no longer hidden from hosts",

@@ -15,7 +15,8 @@ type Warning struct {
 	// Args contains the facts from which the text is made. Its type is the type parameter of the kind's row (see Of).
 	// It is nil if the warning was read from an alarm.
 	Args   any
-	Text   string  // says what is wrong, and what to do
+	Text   string // says what is wrong, and what to do
+	Steps  []Step
 	Remedy *Remedy // nil: no single call fixes it
 	Brief  Brief
 	// Problem is the group that this warning belongs to, either as its root cause or as a consequence. Only

@@ -87,7 +87,7 @@ func TestWarningWithoutProblem(t *testing.T) {
 		for _, isKnown := range []bool{false, true} {
 			r := explained(st, f, isKnown, eventOf(st, began, w, "Summary.", time.Now())).Reports[0]
 			if r.Text != "Summary." || r.Effect == "" || r.Link == "" || !strings.Contains(r.Manual, "#warning") ||
-				strings.HasPrefix(r.Todo, "You need not") != (isKnown && row.Cases != nil) {
+				strings.HasPrefix(r.Todo, "You need not") != (isKnown && row.Means != "") {
 				t.Errorf("%s: %+v", row.Kind, r)
 			}
 		}

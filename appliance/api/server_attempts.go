@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"sync"
 	"time"
@@ -137,24 +136,5 @@ func (s *Server) waitingWhileBusy(c call) handler {
 				return answer, err
 			}
 		}
-	}
-}
-
-// explainingRepetitions wraps the handler of a call. A handler builds the answer to a repetition from the present
-// state, in which the call's object may be missing. That is no fault of the program, so it never gets status 500.
-func (s *Server) explainingRepetitions(c call) handler {
-	return func(ctx context.Context, r *http.Request, request string, body []byte) (any, error) {
-		isRepeated := false
-		if s.records != nil && c.isChange() {
-			isRepeated, _ = s.records.Applied(ctx, request) // The handler reports a key that is reused.
-		}
-
-		answer, err := c.do(ctx, r, request, body)
-		if isRepeated && err != nil && errors.Is(asError(err), ErrInternal) {
-			return nil, Errorf(ErrConflict.For(ReasonGone), "send another Idempotency-Key to make the call again",
-				"this call has taken effect already, and its answer cannot be given again: %v", err)
-		}
-
-		return answer, err
 	}
 }

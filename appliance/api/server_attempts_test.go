@@ -29,8 +29,9 @@ func (d *deposable) Leading() bool { return !d.isDeposed.Load() }
 
 // memoryRecords stands for the records in the catalog, which all leaders share.
 type memoryRecords struct {
-	done   sync.Map
-	isFull bool
+	done      sync.Map
+	isFull    bool
+	isApplied bool // the first command of each call has taken effect
 }
 
 func (m *memoryRecords) IsDone(_ context.Context, key string) (bool, error) {
@@ -46,7 +47,7 @@ func (m *memoryRecords) MayRecord(context.Context, string) error {
 	return nil
 }
 
-func (m *memoryRecords) Applied(context.Context, string) (bool, error) { return false, nil }
+func (m *memoryRecords) Applied(context.Context, string) (bool, error) { return m.isApplied, nil }
 func (m *memoryRecords) RecordDone(_ context.Context, key string)      { m.done.Store(key, true) }
 
 // oneCall is a leader that serves a single call, with a handler of the test.
@@ -264,4 +265,16 @@ func TestPluginDeletesOnlyItsOwnVolumesByID(t *testing.T) {
 	if !errors.Is(e, ErrRole) || fmt.Sprint(node.asked.HostsOf) != "[csi-1]" {
 		t.Errorf("expected a check of the hosts of csi-1, got %v after the question %+v", e, node.asked)
 	}
+}
+
+func TestRepetitionReportsTheFailureOfALaterStep(t *testing.T) {
+	forEachChange(t, func(t *testing.T, c call) {
+		o := serve(c, &memoryRecords{isApplied: true}, func(context.Context, int32) error {
+			return errors.New("the disk has failed")
+		})
+
+		if status := o.send(t.Context(), NewRequest()); status != http.StatusInternalServerError {
+			t.Errorf("expected the status 500, as for the first attempt, got %d", status)
+		}
+	})
 }

@@ -12,6 +12,8 @@ type SiteDescription struct {
 	Objects []SiteObject `json:"objects"`
 	// Infrastructure has further objects: the virtual address, the nodes, the heartbeat and the catalog's copies.
 	Infrastructure []SiteObject `json:"infrastructure,omitempty"`
+	// Unknown has the paths of the pools whose sizes cannot be read now, because they or their nodes are offline.
+	Unknown []SiteObject `json:"unknown,omitempty"`
 	// Withheld names the sections that the caller's role may not read, such as "users".
 	Withheld []string `json:"withheld,omitempty"`
 	Salt     string   `json:"salt"` // the key of the digests in this answer

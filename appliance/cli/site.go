@@ -32,6 +32,11 @@ func (siteExportCmd) Run(e *env) error {
 		fmt.Fprintf(e.Err, "Warning: %s are left out, because only admins may read them\n", escapeControls(section))
 	}
 
+	for _, o := range site.Unknown {
+		fmt.Fprintf(e.Err, "Warning: %s is offline, so its size and reserve are left out\n",
+			escapeControls(strings.Join(o.Path, ": ")))
+	}
+
 	if e.JSON {
 		return writeJSON(e.Out, site)
 	}

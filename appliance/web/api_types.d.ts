@@ -2786,6 +2786,7 @@ export interface SiteDescription {
   infrastructure?: SiteObject[]
   objects: SiteObject[]
   salt: string
+  unknown?: SiteObject[]
   withheld?: string[]
 }
 

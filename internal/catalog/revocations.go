@@ -10,7 +10,7 @@ const MaxRevocations = 4096
 // lists are apart, so that the daily work with volumes cannot evict a dismissed user.
 type Revocations struct {
 	Users   []uint64 `json:"Users,omitempty"`
-	Hosts   []uint64 `json:"Hosts,omitempty"` // also the members of address groups
+	Hosts   []uint64 `json:"Hosts,omitempty"` // also all else that belongs to no user and no volume
 	Volumes []uint64 `json:"Volumes,omitempty"`
 }
 

@@ -34,6 +34,11 @@ func TestFileUndoesNoRemovalUnasked(t *testing.T) {
 		"host set esx1 --address 127.0.0.99",
 		"host set esx1 --iqn iqn.2026-11.test:new",
 		"host set esx2 --chap-user esx2 --secrets-file $DIR/other",
+		"notify remove chat",
+		"notify add chat $URL/other --change --type slack",
+		"heartbeat remove",
+		"heartbeat set $URL/second",
+		"schedule delete nightly",
 	} {
 		for command := range strings.SplitSeq(s.expand(commands), ";") {
 			s.Run(command, "--yes")
@@ -46,13 +51,32 @@ func TestFileUndoesNoRemovalUnasked(t *testing.T) {
 			t.Errorf("expected the file to leave %q in force, got\n%s", commands, after)
 		}
 
-		s.expect(0, "", "apply", file, "--accept", "widens-access,cuts-host")
+		s.expect(0, "", "apply", file, "--accept", "widens-access,cuts-host,reduces-protection")
 	}
+
+	t.Log("a removed repository is not even tried")
+	s.Run("repository remove nas --yes")
+	s.expect(3, "which was removed", "diff", file)
+	s.expect(1, "the file brings back the repository nas", "apply", file, "--accept", "unsafe-place")
 
 	t.Log("what was never removed needs no acceptance, and a command needs none to undo a removal")
 	s.expect(0, "created", "apply", "users: {carl: {role: admin, password_file: password}}")
 	s.Run("lun unmap mapped esx1")
 	s.Run("lun map mapped esx1 --accept unsafe-place")
+}
+
+func TestFileAppliesWhileANodeWithASizedPoolIsDown(t *testing.T) {
+	t.Parallel()
+
+	s := newFileSite(t, 3)
+	s.Run("pool set node3 --size 2G", s.AwaitHealthy().Nodes[2].Pools[0].Path)
+	file := s.Run("site export")
+
+	s.Must(s.Kill(2))
+	s.AwaitStatus("another leader", func(now api.Status) bool { return now.Leader != "" && now.Leader != "node3" })
+
+	s.expect(0, "is offline, so it is not compared", "diff", file)
+	s.expect(0, "is offline, so it is not compared", "apply", file)
 }
 
 func TestExactApplyOfTheFormerFileUndoesACommit(t *testing.T) {

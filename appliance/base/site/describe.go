@@ -44,11 +44,7 @@ func Describe(st *catalog.State, who api.Caller, ownKey string, pools map[ids.No
 	d.addTimeouts()
 
 	for _, n := range st.NodesByName() {
-		for _, p := range pools[n.ID] {
-			if p.Bounds.IsNamed {
-				d.add(fields{"size": p.Bounds.Size, "reserve": p.Bounds.Reserve}, "pools", n.Name, p.Path)
-			}
-		}
+		d.addPools(n, pools[n.ID])
 	}
 
 	for _, g := range s.Groups {
@@ -129,6 +125,24 @@ func rowsOf(scope settings.Scope, o settings.Owner) fields {
 	}
 
 	return f
+}
+
+// addPools adds the sizes and reserves, which only the pools themselves store.
+func (d *describer) addPools(n catalog.Node, reported []api.Pool) {
+	isKnown := map[string]bool{}
+
+	for _, p := range reported {
+		isKnown[p.ID] = p.Bounds.IsNamed || p.State == api.PoolOK
+		if p.Bounds.IsNamed {
+			d.add(fields{"size": p.Bounds.Size, "reserve": p.Bounds.Reserve}, "pools", n.Name, p.Path)
+		}
+	}
+
+	for _, p := range n.Pools {
+		if !isKnown[p.ID.String()] {
+			d.Unknown = append(d.Unknown, api.SiteObject{Path: []string{"pools", n.Name, p.Path}})
+		}
+	}
 }
 
 func (d *describer) addTimeouts() {

@@ -8,7 +8,9 @@ import (
 	"sync"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests/grants"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // maxListedRuns is for how many commands the names in the repositories are kept.
@@ -44,6 +46,32 @@ func (g *FileGuards) All() []api.Guard {
 			func(ctx context.Context, _ api.Input[api.None, api.SetCatalogCopies]) []api.Harm {
 				return g.harmsOnOtherCluster(ctx, "copies of this one's catalog would lie among those of that one")
 			}),
+		api.NewGuard(api.AddRepositoryEndpoint, harmsOfReturn(g, func(n api.NewRepository, wanted *catalog.State) {
+			wanted.Repositories = map[ids.ID]catalog.Repository{{}: {Name: n.Name}}
+		})),
+		api.NewGuard(api.SetCatalogCopiesEndpoint,
+			harmsOfReturn(g, func(c api.SetCatalogCopies, wanted *catalog.State) {
+				wanted.Overrides.Backup = &catalog.BackupCopies{Directory: c.Directory, URL: catalog.Secret(c.URL)}
+			})),
+		api.NewGuard(api.SetUPSEndpoint, harmsOfReturn(g, func(u api.SetUPS, wanted *catalog.State) {
+			wanted.Overrides.UPS = map[string]catalog.UPS{u.Node: {Name: u.Name}}
+		})),
+	}
+}
+
+// harmsOfReturn guards a call that tries a server before it proposes its command. A server that was removed must get
+// neither data nor a password from that trial. The function describe puts the call's object into an empty state.
+func harmsOfReturn[B any](g *FileGuards,
+	describe func(B, *catalog.State)) func(context.Context, api.Input[api.None, B]) []api.Harm {
+	return func(ctx context.Context, in api.Input[api.None, B]) []api.Harm {
+		if _, isStep := api.FileStepOf(ctx); !isStep {
+			return nil
+		}
+
+		var wanted catalog.State
+		describe(in.Body, &wanted)
+
+		return grants.HarmsOfReturn(g.State(), &wanted)
 	}
 }
 

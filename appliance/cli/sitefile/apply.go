@@ -34,7 +34,9 @@ func (b blockers) refusalOf(s *Step, accepted []api.HarmKind) *api.Error {
 // refuse refuses a step that has its planned result.
 func (b blockers) refuse(s *Step, refusal *api.Error) {
 	// A new repository that is refused for its place has not shown any data, and schedules find out that it is missing.
-	isEmptyRepository := s.isNewRepository && refusal.Reason == api.ReasonHarm
+	// One that was removed may have data.
+	isEmptyRepository := s.isNewRepository && refusal.Reason == api.ReasonHarm &&
+		!slices.Contains(api.KindsOf(refusal.Harms), api.WidensAccess)
 	if s.Result == Created && !isEmptyRepository {
 		b[s.path.id()] = true
 	}

@@ -228,6 +228,13 @@ func (p *planner) plan(o, top object) {
 	}
 
 	step.needs = p.findMistakes(o, !exists)
+
+	if slices.ContainsFunc(p.site.Unknown, func(u api.SiteObject) bool { return slices.Equal(u.Path, o.path) }) {
+		p.Notes = append(p.Notes, fmt.Sprintf("The %s %s is offline, so it is not compared.", o.name, o.title()))
+		p.Steps = append(p.Steps, step)
+		return
+	}
+
 	secrets := p.readSecrets(o, present, exists)
 	differing, uncompared := p.differences(o, secrets, present, exists)
 	before := len(p.Steps)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
 )
 
@@ -36,6 +37,20 @@ func compare(t *testing.T, text string) (*Plan, error) {
 		}
 		return "content of " + file, nil
 	})
+}
+
+func TestPoolThatIsOfflineIsNotCompared(t *testing.T) {
+	site := describe(mustRead(t, cluster))
+	site.Unknown = []api.SiteObject{{Path: []string{"pools", "node2", "/pool"}}}
+
+	plan, err := mustRead(t, "pools: {node1: {/pool: {size: 1G}}, node2: {/pool: {size: 1G}}}").Compare(site, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if plan.Count(Created) != 1 || plan.Count(Unchanged) != 1 || len(plan.Notes) != 1 {
+		t.Errorf("expected a step only for the pool that is online, and a note on the other, got %+v", plan)
+	}
 }
 
 func TestStepsSendOnlyWhatTheFileChanges(t *testing.T) {

@@ -47,19 +47,23 @@ func Revoked(before, after *catalog.State) (record catalog.RecordRevocations, is
 // HarmsOfFileStep returns the harms that a change has only as a step of a site's file: it removes access, whether or
 // not that is in use, or it gives access again that was revoked.
 func HarmsOfFileStep(before, after *catalog.State) []api.Harm {
-	was, is := accessOf(before), accessOf(after)
+	lost := lacking(clientsOf(before), clientsOf(after))
 
 	// A new secret takes access from nobody who is meant to have it.
-	lost := slices.DeleteFunc(lacking(was, is), func(g grant) bool { return g.right.kind == secretRight })
+	lost = slices.DeleteFunc(lost, func(g grant) bool { return g.right.kind == secretRight })
 	lost = append(lost, lostWrites(before, after)...)
 
-	returned := slices.DeleteFunc(lacking(is, was), func(g grant) bool {
-		return !slices.Contains(*g.listIn(&before.Revocations), g.digest())
+	return append(harmsOf(lost, api.CutsHost, "the file takes ", " away"), HarmsOfReturn(before, after)...)
+}
+
+// HarmsOfReturn returns a harm for all that was removed from a state, and that a step of a file wants. The state wanted
+// need only have the objects of that step.
+func HarmsOfReturn(st, wanted *catalog.State) []api.Harm {
+	returned := slices.DeleteFunc(lacking(accessOf(wanted), accessOf(st)), func(g grant) bool {
+		return !slices.Contains(*g.listIn(&st.Revocations), g.digest())
 	})
 
-	return slices.Concat(
-		harmsOf(lost, api.CutsHost, "the file takes ", " away"),
-		harmsOf(returned, api.WidensAccess, "the file brings back ", ", which was removed"))
+	return harmsOf(returned, api.WidensAccess, "the file brings back ", ", which was removed")
 }
 
 // harmsOf returns a harm for each grant, except for the rights of an owner that has one itself.

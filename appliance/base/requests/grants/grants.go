@@ -93,19 +93,27 @@ func admitsAddress(from catalog.SourceAddresses, r right) bool {
 	return r.kind == addressRight && (from.IsZero() || slices.ContainsFunc(from.Networks, contains))
 }
 
-// secretRights stands for a CHAP secret by 32 bits of its hash, which are too few to recover it.
-func secretRights(secret string) []right {
+// hashedRights stands for a secret by 32 bits of its hash, which are too few to recover it.
+func hashedRights(kind, secret string) []right {
 	if secret == "" {
 		return nil
 	}
 
 	sum := sha256.Sum256([]byte(secret))
 
-	return rightsOf(secretRight, fmt.Sprintf("%x", sum[:4]))
+	return rightsOf(kind, fmt.Sprintf("%x", sum[:4]))
 }
 
 // accessOf returns all access in a state.
 func accessOf(st *catalog.State) map[owner]access {
+	all := clientsOf(st)
+	addSetup(all, st)
+
+	return all
+}
+
+// clientsOf returns the access of users and hosts.
+func clientsOf(st *catalog.State) map[owner]access {
 	all := map[owner]access{}
 
 	for name, u := range st.Users {
@@ -115,7 +123,7 @@ func accessOf(st *catalog.State) map[owner]access {
 	for name, h := range st.Hosts {
 		all[owner{kind: host, name: name}] = access{
 			slices.Concat(rightsOf(initiatorRight, h.IQNs...), addressRights(h.From),
-				secretRights(string(h.CHAPSecret))),
+				hashedRights(secretRight, string(h.CHAPSecret))),
 			func(r right) bool { return admitsAddress(h.From, r) },
 		}
 	}
@@ -162,7 +170,7 @@ func userAccess(u catalog.User) access {
 
 func exportAccess(st *catalog.State, e catalog.Export) access {
 	rights := slices.Concat(rightsOf(hostRight, e.HostNames()...), rightsOf(initiatorRight, e.Initiators...),
-		addressRights(e.From), secretRights(string(e.CHAPSecret)))
+		addressRights(e.From), hashedRights(secretRight, string(e.CHAPSecret)))
 
 	return access{rights, func(r right) bool {
 		switch r.kind {
@@ -189,11 +197,11 @@ func (g grant) listIn(all *catalog.Revocations) *[]uint64 {
 	switch g.owner.kind {
 	case user:
 		return &all.Users
-	case host, member:
-		return &all.Hosts
+	case export, mapping, rule:
+		return &all.Volumes
 	}
 
-	return &all.Volumes
+	return &all.Hosts
 }
 
 // String names a grant for people.
@@ -209,6 +217,12 @@ func (g grant) String() string {
 		whose = fmt.Sprintf("the map of %s to %s", g.name, g.entry)
 	case rule:
 		whose = fmt.Sprintf("the rule of %s for %s", g.name, g.entry)
+	case heartbeat:
+		whose = "the heartbeat"
+	case catalogCopies:
+		whose = "the copying of the catalog"
+	case powerSupply:
+		whose = "the UPS of " + g.name
 	}
 
 	switch g.right.kind {
@@ -216,6 +230,8 @@ func (g grant) String() string {
 		return whose
 	case secretRight:
 		return "a CHAP secret of " + whose
+	case urlRight:
+		return "a URL of " + whose
 	case writeRight:
 		if g.value != "" {
 			return fmt.Sprintf("the write access of %s to %s", g.value, g.name)

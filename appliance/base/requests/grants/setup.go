@@ -1,0 +1,74 @@
+package grants
+
+import (
+	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// These owners are no clients. Whoever has their addresses gets alerts, backups or the catalog, or can shut the cluster
+// down, so their return is a harm, too. Their removal cuts no host off, and has its own harms in any call.
+const (
+	receiver      ownerKind = "receiver"
+	heartbeat     ownerKind = "heartbeat"
+	catalogCopies ownerKind = "copies"
+	repository    ownerKind = "repository"
+	schedule      ownerKind = "schedule"
+	powerSupply   ownerKind = "ups"
+	ownAddress    ownerKind = "address" // the virtual address, or a home address
+)
+
+const (
+	urlRight         = "url" // a URL may be a secret, so its value is a short hash
+	recipientRight   = "recipient"
+	destinationRight = "destination"
+	serverRight      = "server"
+)
+
+// addSetup adds the owners that are no clients.
+func addSetup(all map[owner]access, st *catalog.State) {
+	for name, r := range st.Receivers {
+		rights := hashedRights(urlRight, string(r.URL))
+		for recipient := range strings.SplitSeq(r.To, ",") {
+			rights = append(rights, rightsOf(recipientRight, strings.TrimSpace(recipient))...)
+		}
+
+		all[owner{kind: receiver, name: name}] = access{rights: rights}
+	}
+
+	if st.Heartbeat.IsSet() {
+		all[owner{kind: heartbeat}] = access{rights: hashedRights(urlRight, string(st.Heartbeat.URL))}
+	}
+
+	if c := st.Overrides.Backup; c != nil && (c.Directory != "" || c.URL != "") {
+		rights := append(rightsOf(destinationRight, c.Directory), hashedRights(urlRight, string(c.URL))...)
+		all[owner{kind: catalogCopies}] = access{rights: rights}
+	}
+
+	for _, r := range st.Repositories {
+		all[owner{kind: repository, name: r.Name}] = access{}
+	}
+
+	for _, x := range st.Schedules {
+		var rights []right
+		for _, id := range x.Repositories() {
+			rights = append(rights, rightsOf(destinationRight, st.Repositories[id].Name)...)
+		}
+
+		all[owner{kind: schedule, name: x.Name}] = access{rights: rights}
+	}
+
+	for node, u := range st.Overrides.UPS {
+		if u.Name != "" {
+			all[owner{kind: powerSupply, name: node}] = access{rights: rightsOf(serverRight, u.Name)}
+		}
+	}
+
+	if v := st.Overrides.Virtual; v.IsSet() {
+		all[owner{kind: ownAddress, name: v.Portal.Addr().String()}] = access{}
+	}
+
+	for _, home := range st.Homes {
+		all[owner{kind: ownAddress, name: home.Address.String()}] = access{}
+	}
+}

@@ -19,6 +19,12 @@ func (cmd backupRestoreCmd) restoreSite(e *env, c *api.Client) error {
 	if err != nil {
 		return err
 	}
+
+	// --yes accepts the harms that the cluster names. For revoked access it names none, and only skips the steps.
+	if !slices.Contains(e.Accept, api.WidensAccess) {
+		c.Accept = slices.DeleteFunc(slices.Clone(c.Accept), func(k api.HarmKind) bool { return k == api.WidensAccess })
+	}
+
 	r := api.RestoreSite{Run: cmd.RunName, DryRun: true, Incomplete: cmd.Incomplete, Retry: true,
 		RestoreMode: cmd.mode()}
 	out, err := c.RestoreSite(e.ctx, from, r)
@@ -150,18 +156,26 @@ func stepsIn(s api.SiteRestore, states ...string) []api.SiteStep {
 
 // sitePlan says in a sentence what the restore of a site would create. It is empty if there is nothing to do.
 func sitePlan(s api.SiteRestore) string {
-	planned, volumes, size := stepsIn(s, api.StepPlanned), 0, int64(0)
+	planned := stepsIn(s, api.StepPlanned)
 	if len(planned) == 0 {
 		return ""
 	}
+
+	var names []string
+	var size int64
 	for _, x := range planned {
 		if isVolume(x) {
-			volumes, size = volumes+1, size+x.Size
+			names, size = append(names, x.Name), size+x.Size
 		}
 	}
+
+	volumes := plural(len(names), "volume")
+	if len(names) > 0 {
+		volumes += " (" + humanize.Names(names) + ")"
+	}
+
 	return fmt.Sprintf("Run %s was made %s. It brings back %s of %s in all, and %s. Nothing is overwritten.",
-		s.Run.Name, ago(s.Run.Time), plural(volumes, "volume"), humanize.Size(size), plural(len(planned)-volumes,
-			"setting"))
+		s.Run.Name, ago(s.Run.Time), volumes, humanize.Size(size), plural(len(planned)-len(names), "setting"))
 }
 
 func showSite(w io.Writer, s api.SiteRestore, dry bool) {

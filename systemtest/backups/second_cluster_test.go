@@ -126,7 +126,8 @@ func TestRestoreGivesNoRevokedAccessBack(t *testing.T) {
 		p.Run(command + " --yes")
 	}
 
-	const restore = "backup restore --all --accept unsafe-place" // The flag replaces the harms that all tests accept.
+	// --accept replaces the harms that all tests accept, and --yes does not give revoked access back.
+	const restore = "backup restore --all --accept unsafe-place --yes"
 	p.shows(p.Run(restore), "--accept widens-access")
 	if p.volume("web").LUN == nil || p.volume("erp").LUN != nil || len(ask[[]api.Host](p.site, "host list")) > 0 {
 		t.Errorf("expected only web to be exported, got:\n%s%s", p.Run("lun list"), p.Run("host list"))

@@ -19,9 +19,32 @@ func (m *Manager) registerTasks(r *subject.Registry) {
 	r.AddOutcome(api.TaskDiskEncryption, outcome)
 }
 
-// outcome is the task.Outcome of the encryption. Tasks lists it for as long as the catalog shows any work.
+// outcome is the task.Outcome of the encryption.
 func outcome(st *catalog.State, _ task.Ref) task.Task {
-	return task.Of(st.DiskEncryption.IsOn(), false)
+	isOn := st.DiskEncryption.IsOn()
+
+	return task.Of(isOn && remainingWork(st) == "" && !hasUnencryptedPool(st), isOn)
+}
+
+// remainingWork says what the nodes have yet to do for their state and their keys. It is empty only if each of them has
+// reported that it is finished.
+func remainingWork(st *catalog.State) string {
+	switch converting := st.Nodes[st.DiskEncryption.ConvertingNode].Name; {
+	case converting != "":
+		return converting + " restarts to encrypt its state"
+	case len(st.UnboundNodes()) > 0:
+		return "new keys have not reached " + humanize.Names(st.UnboundNodes())
+	case len(st.UnencryptedNodes()) > 0:
+		return "the state of " + humanize.Names(st.UnencryptedNodes()) + " is still unencrypted"
+	case len(st.NodesWithFormerKeys()) > 0:
+		return "former keys are still on " + humanize.Names(st.NodesWithFormerKeys())
+	case len(st.StaleNodes()) > 0:
+		return "the state of " + humanize.Names(st.StaleNodes()) + " is not renewed yet"
+	case st.ExposedSecrets().ClusterKeys:
+		return "the keys of the cluster are being changed"
+	}
+
+	return ""
 }
 
 // Status describes the disk encryption of the cluster and of each node. It returns nil for a cluster without
@@ -108,21 +131,13 @@ func (m *Manager) Tasks(st *catalog.State) []task.Task {
 	if !hasUnencrypted && (t.Node == "" || st.ExposedSecrets().ClusterKeys) && len(st.UnencryptedNodes()) == 0 {
 		t.Title = "change of the keys for the disks"
 	}
-	switch {
+	switch work := remainingWork(st); {
 	case t.Node != "":
-		t.Why = cmp.Or(heldUp, t.Node+" restarts to encrypt its state")
+		t.Why = cmp.Or(heldUp, work)
 	case heldUp != "" && len(st.NodesToConvert()) > 0:
 		t.State, t.Why = task.Waiting, heldUp
-	case len(st.UnboundNodes()) > 0:
-		t.Why = "new keys have not reached " + humanize.Names(st.UnboundNodes())
-	case len(st.UnencryptedNodes()) > 0:
-		t.Why = "the state of " + humanize.Names(st.UnencryptedNodes()) + " is still unencrypted"
-	case len(st.NodesWithFormerKeys()) > 0:
-		t.Why = "former keys are still on " + humanize.Names(st.NodesWithFormerKeys())
-	case len(st.StaleNodes()) > 0:
-		t.Why = "the state of " + humanize.Names(st.StaleNodes()) + " is not renewed yet"
-	case st.ExposedSecrets().ClusterKeys:
-		t.Why = "the keys of the cluster are being changed"
+	case work != "":
+		t.Why = work
 	case hasUnencrypted:
 		m.describePoolProgress(st, &t)
 	default:

@@ -9,7 +9,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// The task is done when it is not listed, so each node that may lead next has to list it.
+// The removal of a node makes all others change their keys, and one of them is off. Any node may lead next, so each
+// must see from the catalog alone that the task goes on, until the absent node has returned and changed its keys.
 func TestTaskWaitsForAnAbsentNodeUnderEachLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 4)
@@ -21,6 +22,10 @@ func TestTaskWaitsForAnAbsentNodeUnderEachLeader(t *testing.T) {
 			if all := m.manager.Tasks(w.State()); len(all) != 1 || all[0].Ended || all[0].Stop != nil {
 				t.Errorf("expected machine %d to list a task that cannot be cancelled, got %+v", i, all)
 			}
+		}
+
+		if got := outcome(w.State(), task.Ref{}); got.Ended {
+			t.Errorf("expected the task to go on while a node has its former keys, got %+v", got)
 		}
 
 		w.Nodes[1].Revive()

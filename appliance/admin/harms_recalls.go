@@ -6,6 +6,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/nodes"
+	"github.com/pmsapp/pmsapp/appliance/nodes/drill"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/whatif"
 )
@@ -27,6 +28,10 @@ func recalls(before, after *catalog.State, virtualInFile string) (steps []whatif
 	for id, was := range before.Volumes {
 		server := before.ServerOf(was)
 		if server.IsZero() || server == before.Leader {
+			continue
+		}
+
+		if drill.IsCanaryName(was.Name) { // The drill finds the next server by itself.
 			continue
 		}
 

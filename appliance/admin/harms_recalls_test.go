@@ -67,5 +67,13 @@ func TestChangesThatRecallAVolume(t *testing.T) {
 		if got := recalls(after, after, ""); len(got) > 0 {
 			t.Errorf("%s: expected no step for a later change, got %v", name, got)
 		}
+
+		canary := before.Volumes[id]
+		canary.Name = "pmsapp-drill-1800000000-lun"
+		before.Volumes[id] = canary
+
+		if got := recalls(before, after, ""); len(got) > 0 {
+			t.Errorf("%s: expected no step for the volume of a drill, got %v", name, got)
+		}
 	}
 }

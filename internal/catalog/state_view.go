@@ -74,6 +74,8 @@ type NodeView struct {
 	Pools   []ids.Pool
 	// Draining has those of Pools whose replicas are being moved to other nodes.
 	Draining []ids.Pool
+	// Replaced has those of Draining for which an admin has named a new disk of this node.
+	Replaced []ids.Pool
 	// Leaves tells whether the whole node is being drained. Such a node should not lead either.
 	Leaves bool
 	// Maintenance tells whether the node is in maintenance mode. InMaintenanceWindow is true if, in addition, the
@@ -126,6 +128,10 @@ func (s *State) NodesView() *View {
 			w.Pools = append(w.Pools, p.ID)
 			if p.Draining || n.Draining {
 				w.Draining = append(w.Draining, p.ID)
+			}
+
+			if r, _ := s.RemovalOf(n.ID, p.ID); r.NewPath != "" && !n.Draining {
+				w.Replaced = append(w.Replaced, p.ID)
 			}
 		}
 		v.Nodes = append(v.Nodes, w)

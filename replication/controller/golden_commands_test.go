@@ -379,6 +379,12 @@ func (s *script) request(cmd string, a []string) {
 	case "drain", "undrain": // drain b, or drain b.1
 		s.w.drain(a[0], cmd == "drain")
 		s.step(ViewChanged{View: s.w.view})
+	case "new-disk": // new-disk b.1: the pool is drained, and its node has a new disk for it
+		s.w.drain(a[0], true)
+		for i, n := range s.w.view.Nodes {
+			s.w.view.Nodes[i].Replaced = n.Draining
+		}
+		s.step(ViewChanged{View: s.w.view})
 	case "tune":
 		d, err := time.ParseDuration(a[0])
 		if err != nil {

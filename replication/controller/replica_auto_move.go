@@ -49,6 +49,14 @@ func (c *Core) isPoolDraining(p catalog.Place) bool {
 	return slices.Contains(c.nodeView(p.Node).Draining, p.Pool)
 }
 
+// awaitsNewDisk tells whether a replica in a dead pool is to be rebuilt on the disk that replaces the pool. The
+// replacement retires that replica as soon as its volume allows it. A replica that could be read when the replacement
+// began has a PoolMove instead.
+func (c *Core) awaitsNewDisk(tv *catalog.Volume, p catalog.Place) bool {
+	return slices.Contains(c.nodeView(p.Node).Replaced, p.Pool) && !c.isFenced(p) &&
+		!catalog.MovesOutOf(c.view.PoolMoves, tv.ID, p.Pool)
+}
+
 // isNodeDraining tells whether a whole node is being emptied.
 func (c *Core) isNodeDraining(id ids.Node) bool { return c.nodeView(id).Leaves }
 
@@ -207,7 +215,7 @@ func (c *Core) beginReplicaMove(v *vol, tv *catalog.Volume) bool {
 			continue
 		case !hasPlaceOn(tv.InSync, p.Node) && c.isPoolLost(p):
 			why = catalog.WhyLost
-		case c.isPoolDraining(p) && !c.isEmptyingWithinNode(p):
+		case c.isPoolDraining(p) && !c.isEmptyingWithinNode(p) && !c.awaitsNewDisk(tv, p):
 			why = catalog.WhyDrain
 		default:
 			continue

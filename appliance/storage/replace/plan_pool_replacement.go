@@ -17,6 +17,8 @@ type poolReplacement struct {
 	to           scope  // the node, and the new pool if the node has it yet
 	hasBegun     bool   // an earlier call has been accepted
 	keep         bool   // the old pool is not closed
+	isCall       bool   // an admin's call takes this step, and not the leader
+	finish       bool   // that call asks the leader to take the last step, too
 
 	spare *catalog.SpareDisk // the spare disk, if the pool is replaced to encrypt it; else nil
 }
@@ -145,7 +147,28 @@ func (s poolReplacement) mayEmpty(st *catalog.State) error {
 
 // commands returns the catalog commands that are needed in addition to the evacuation of the old pool.
 func (s poolReplacement) commands(st *catalog.State) []catalog.Body {
-	return slices.Concat(s.classCommands(st), s.moveCommands(st), s.orderCommands())
+	return slices.Concat(s.classCommands(st), s.moveCommands(st), s.orderCommands(), s.recordCommands(st))
+}
+
+// removal returns the record of the replacement.
+func (s poolReplacement) removal() catalog.Removal {
+	return catalog.Removal{Node: s.to.node.ID, Pool: s.pool, Path: pathOf(s.scope), Replace: true, NewPath: s.path,
+		NewPool: s.to.pool}
+}
+
+// recordCommands records the replacement of a dead pool together with its drain. A drain alone would make the
+// controller rebuild on other nodes those replicas that cannot be retired at this moment.
+func (s poolReplacement) recordCommands(st *catalog.State) []catalog.Body {
+	if !s.isCall || s.path == "" || !s.broken[s.pool] || s.isDrained(st) {
+		return nil
+	}
+
+	r := asAsked(st, s.removal(), s.finish)
+	if r.Keep && st.MayWrite(catalog.TaskResultsSince) != nil {
+		return nil
+	}
+
+	return []catalog.Body{catalog.PutRemoval{Removal: r}}
 }
 
 // newClass returns the class that the new pool inherits, or "". It inherits a class that an admin has given to the old

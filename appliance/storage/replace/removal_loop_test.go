@@ -80,6 +80,35 @@ func (j job) checkDone(w *world, when string) {
 	}
 }
 
+func TestControllerNeverSeesADeadPoolDrainedWithoutItsNewDisk(t *testing.T) {
+	for _, j := range slices.DeleteFunc(jobs(), func(j job) bool { return !j.isDead }) {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			w.dead[w.old.Pool], w.isBusy = true, true
+
+			var check func(catalog.Command)
+			check = func(catalog.Command) {
+				for _, n := range w.State().NodesView().Nodes {
+					if !slices.Equal(n.Draining, n.Replaced) {
+						t.Errorf("%s: expected each drained pool to have its new disk, got %+v", j.name, n)
+					}
+				}
+				w.BeforeNext(check)
+			}
+			w.BeforeNext(check)
+
+			out, err := j.call(t.Context(), w.manager(), api.NewRequest(), true)
+			if err != nil || !out.Finishes || len(w.vm().Leaving) > 0 {
+				t.Fatalf("%s: expected a replacement that waits for the volume, got %+v (%v)", j.name, out, err)
+			}
+
+			w.isBusy = false
+			w.pass(time.Minute)
+			j.checkDone(w, j.name)
+		})
+	}
+}
+
 // TestLeaderFinishes: after the first call no client is needed, before whichever command the leader dies. A client that
 // comes back learns that all is done.
 func TestLeaderFinishes(t *testing.T) {

@@ -39,8 +39,8 @@ func (m *Manager) isLocked(n ids.Node) bool {
 const recordTimeout = 10 * time.Second
 
 // recordRemoval updates the recorded removal in the catalog after an API call was accepted. r is what the call asks
-// for, and out is its response. The newest call wins.
-func (m *Manager) recordRemoval(ctx context.Context, request string, r catalog.Removal,
+// for, before is the state that it has found, and out is its response. The newest call wins.
+func (m *Manager) recordRemoval(ctx context.Context, request string, before *catalog.State, r catalog.Removal,
 	out api.Emptying) (api.Emptying, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
@@ -49,7 +49,7 @@ func (m *Manager) recordRemoval(ctx context.Context, request string, r catalog.R
 	}
 
 	var repeated time.Time
-	if _, has := m.c.Cluster.State().RemovalOf(r.Node, r.Pool); has {
+	if _, has := before.RemovalOf(r.Node, r.Pool); has {
 		repeated = time.Now()
 	}
 

@@ -33,6 +33,7 @@ type world struct {
 	old      catalog.Place // the pool of node3
 
 	isPaused     bool // the controller copies nothing
+	isBusy       bool // the controller lets no replica be retired
 	rebuildsLost bool // the controller also replaces the replicas of a dead pool that is drained
 	dead, closed map[ids.Pool]bool
 	disks        map[string]string // the paths that lead to the disk of another path
@@ -178,8 +179,15 @@ func (s standIn) StorageNode(name string) (catalog.Node, error)           { retu
 func (s standIn) Measure(context.Context, []catalog.Volume) capacity.Used { return s.w.used }
 func (standIn) MakesReplicas() bool                                       { return false }
 func (standIn) MayGiveUp(catalog.Node, ids.Pool) (bool, error)            { return true, nil }
-func (standIn) MayRetire(ids.Volume, ids.Node) error                      { return nil }
 func (standIn) AcceptLoss(ids.Volume, catalog.Place)                      {}
+
+func (s standIn) MayRetire(ids.Volume, ids.Node) error {
+	if s.w.isBusy {
+		return controller.ErrBusy
+	}
+
+	return nil
+}
 
 func (s standIn) Gather(context.Context) health.Facts {
 	f := health.Facts{Now: time.Now(), State: s.n.State(), Controller: s.Status(), Self: s.n.Self(), Leading: true,

@@ -257,14 +257,16 @@ func TestSnapshotPointWaitsForAWindow(t *testing.T) {
 func TestOverwritingStreamOnASlowDiskHardlyAllocatesMemory(t *testing.T) {
 	const size, length = 16 << 20, 16 << 10
 
+	// The pool gets its window before any write, because a stream's work in the background reads that field.
 	p := newProved(t)
+	pool := p.node.pools[0]
+	pool.window = groupcommit.NewWindow(func(time.Duration) {})
+
 	content := random(1 << 20)
 	for off := int64(0); off < size; off += int64(len(content)) {
 		p.write(off, content)
 	}
 
-	pool := p.node.pools[0]
-	pool.window = groupcommit.NewWindow(func(time.Duration) {})
 	for !pool.window.IsSlow() {
 		pool.window.NoteFlush(groupcommit.SlowFlush)
 	}
@@ -383,6 +385,7 @@ func TestHoleOfAnAbandonedFirstWriteIsFlushedBeforeItIsAllocated(t *testing.T) {
 		x.withSnapshots = x.clone(x.cut())
 		r := x.replica()
 		allocate := func(off int64) (hasFlushedData bool) {
+			synctest.Wait() // No work in the background may read the disk's fields while they change.
 			x.d.skip = func(what, path string) bool {
 				hasFlushedData = hasFlushedData || (what == "flush" && isDataFile(path))
 				return false
@@ -394,10 +397,12 @@ func TestHoleOfAnAbandonedFirstWriteIsFlushedBeforeItIsAllocated(t *testing.T) {
 
 		got := []bool{allocate(0), allocate(peer.CloneChunk)}
 
+		synctest.Wait()
 		x.d.full = true
 		if do(x.t, x.s, x.command(chunk, filled(sumBlock, 1))).Err == nil {
 			x.t.Fatal("a first write has succeeded in a full pool, want an error")
 		}
+		synctest.Wait()
 		x.d.full = false
 
 		if got = append(got, allocate(chunk)); !slices.Equal(got, []bool{true, false, true}) {

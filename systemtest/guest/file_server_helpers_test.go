@@ -127,7 +127,8 @@ func (s fileServer) shutDown() {
 	switchOff(s.nodeMachine)
 }
 
-// notify creates a file in the guest's directory /host.
+// notify tells a script in the guest that something has happened. The script waits for the empty file /host/NAME, which
+// appears in the directory that the guest shares with the test.
 func (s fileServer) notify(name string) {
 	testsite.Must(s.t, os.WriteFile(filepath.Join(s.shared, name), nil, 0o644))
 }

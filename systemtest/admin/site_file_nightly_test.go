@@ -56,8 +56,9 @@ func TestFileUndoesNoRemovalUnasked(t *testing.T) {
 
 	t.Log("a removed repository is not even tried")
 	s.Run("repository remove nas --yes")
-	s.expect(3, "which was removed", "diff", file)
-	s.expect(1, "the file brings back the repository nas", "apply", file, "--accept", "unsafe-place")
+	const nas = "repositories: {nas: {address: $DIR/nas, node: node1}}"
+	s.expect(3, "which was removed", "diff", nas)
+	s.expect(1, "the file brings back the repository nas", "apply", nas, "--accept", "unsafe-place")
 
 	t.Log("what was never removed needs no acceptance, and a command needs none to undo a removal")
 	s.expect(0, "created", "apply", "users: {carl: {role: admin, password_file: password}}")

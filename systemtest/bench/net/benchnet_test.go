@@ -52,13 +52,14 @@ func TestDaemonsCompressAFullLink(t *testing.T) {
 		"-transfer-size=67108864").String()
 
 	for _, row := range transfers(nil) {
-		cell := regexp.MustCompile(`(?m)^` + row.name + ` +\d+; [\d.]+; ([\d.]+)`).FindStringSubmatch(out)
+		cell := regexp.MustCompile(`(?m)^` + row.name + ` +\d+; [\d.]+; [\d.]+; ([\d.]+)`).FindStringSubmatch(out)
 		if cell == nil {
 			t.Fatalf("expected the row %q", row.name)
 		}
 
 		crossed, _ := strconv.ParseFloat(cell[1], 64) // the expression has checked it
-		if isCompressed, want := crossed < 0.9, row.name != "writes"; isCompressed != want {
+		isCompressed, want := crossed < 0.9, row.name != "writes" && row.name != "bare TCP"
+		if isCompressed != want {
 			t.Errorf("%s: %.2f of the bytes crossed the link, expected compression: %v", row.name, crossed, want)
 		}
 	}

@@ -31,7 +31,8 @@ type transfer struct {
 	run     func(*site, context.Context) error
 }
 
-// transfers returns the rows, in the order in which they run. The last one leaves the site as the first one finds it.
+// transfers returns the rows, in the order in which they run. The first one shows what the link can carry at all. The
+// last one leaves the site as the first one finds it.
 func transfers(d *load.Disk) []transfer {
 	whole := func(c load.Case) func(*site, context.Context) error {
 		return func(_ *site, ctx context.Context) error {
@@ -41,6 +42,8 @@ func transfers(d *load.Disk) []transfer {
 	}
 
 	return []transfer{
+		{"bare TCP", func(*site, context.Context) error { return nil },
+			func(s *site, ctx context.Context) error { return echo{s.leader, s.follower}.transfer(ctx, d.Content) }},
 		{"writes", func(s *site, ctx context.Context) error { return s.compressGuests(ctx, false) }, whole(largeWrite)},
 		{"a rebuild",
 			func(s *site, ctx context.Context) error { return s.removeReplica(ctx, s.follower) },
@@ -69,7 +72,7 @@ func (p *plan) measureTransfers(ctx context.Context, out io.Writer, w *switchPro
 	rand.Read(noise)
 
 	for _, v := range p.versions {
-		fmt.Fprintf(out, "\n%s: MB/s at %g Gbit/s; relative to the link; the part of the bytes that crossed it\n",
+		fmt.Fprintf(out, "\n%s: MB/s at %g Gbit/s; relative to its raw rate; to bare TCP; the part that crossed it\n",
 			v.name, n.Rate/1e9)
 
 		s := &site{version: v, network: w, link: n.link}
@@ -107,9 +110,10 @@ func (s *site) measureTransfers(ctx context.Context, out io.Writer, contents [2]
 	fmt.Fprintln(table, "on a full link\tfiles\trandom bytes\tfiles, relative to random bytes")
 	for i, row := range rows {
 		fmt.Fprintf(table, "%s\t", row.name)
-		for _, x := range samples[i] {
-			rate := measure.Median(x.rates)
-			fmt.Fprintf(table, "%.0f; %.2f; %.2f\t", rate/1e6, rate*8/s.link.Rate, measure.Median(x.crossed))
+		for content, x := range samples[i] {
+			rate, bare := measure.Median(x.rates), measure.Median(samples[0][content].rates)
+			fmt.Fprintf(table, "%.0f; %.2f; %.2f; %.2f\t",
+				rate/1e6, rate*8/s.link.Rate, rate/bare, measure.Median(x.crossed))
 		}
 		fmt.Fprintln(table, measure.Compare(samples[i][0].rates, samples[i][1].rates))
 	}

@@ -14,16 +14,47 @@ import (
 // costs. Raft and the probes of links have sockets of their own, too.
 type echo struct{ from, to *machine }
 
-// Run sends messages of c.Bytes, one after the other.
-func (e echo) Run(ctx context.Context, c load.Case, length time.Duration) (r load.Result, _ error) {
+// connect returns a connection for messages of a length.
+func (e echo) connect(ctx context.Context, bytes int) (net.Conn, error) {
 	var l net.Listener
-	if err := e.to.run(func() (err error) { l, err = net.Listen("tcp", e.to.address+":0"); return err }); err != nil {
-		return r, err
+	err := e.to.run(func() (err error) {
+		l, err = net.Listen("tcp", e.to.address+":0")
+		return err
+	})
+	if err != nil {
+		return nil, err
 	}
 	defer l.Close()
-	go answer(l, c.Bytes) // ends with the connection
 
-	conn, err := e.from.dial(ctx, "tcp", l.Addr().String())
+	near, err := e.from.dial(ctx, "tcp", l.Addr().String())
+	if err != nil {
+		return nil, err
+	}
+
+	far, err := l.Accept()
+	if err != nil {
+		near.Close()
+		return nil, err
+	}
+	go answer(far, bytes) // ends with the connection
+
+	return near, nil
+}
+
+// transfer sends one message, and returns when all of it has arrived.
+func (e echo) transfer(ctx context.Context, message []byte) error {
+	conn, err := e.connect(ctx, len(message))
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+
+	return exchange(conn, message)
+}
+
+// Run sends messages of c.Bytes, one after the other.
+func (e echo) Run(ctx context.Context, c load.Case, length time.Duration) (r load.Result, _ error) {
+	conn, err := e.connect(ctx, c.Bytes)
 	if err != nil {
 		return r, err
 	}
@@ -32,10 +63,7 @@ func (e echo) Run(ctx context.Context, c load.Case, length time.Duration) (r loa
 	message := make([]byte, c.Bytes)
 	for began := time.Now(); r.Took < length && ctx.Err() == nil; r.Took = time.Since(began) {
 		sent := time.Now()
-		if _, err := conn.Write(message); err != nil {
-			return r, err
-		}
-		if _, err := conn.Read(message[:1]); err != nil {
+		if err := exchange(conn, message); err != nil {
 			return r, err
 		}
 		r.Times = append(r.Times, time.Since(sent))
@@ -46,17 +74,30 @@ func (e echo) Run(ctx context.Context, c load.Case, length time.Duration) (r loa
 	return r, ctx.Err()
 }
 
-// answer serves one connection.
-func answer(l net.Listener, bytes int) {
-	conn, err := l.Accept()
-	if err != nil {
-		return
+// exchange sends a message, and waits for its answer.
+func exchange(conn net.Conn, message []byte) error {
+	if _, err := conn.Write(message); err != nil {
+		return err
 	}
+
+	_, err := conn.Read(make([]byte, 1))
+	return err
+}
+
+// answer serves one connection.
+func answer(conn net.Conn, bytes int) {
 	defer conn.Close()
 
-	for message := make([]byte, bytes); err == nil; {
-		if _, err = io.ReadFull(conn, message); err == nil {
-			_, err = conn.Write(message[:1])
+	part := make([]byte, min(bytes, 256<<10))
+	for {
+		for left := bytes; left > 0; left -= len(part) {
+			if _, err := io.ReadFull(conn, part[:min(left, len(part))]); err != nil {
+				return
+			}
+		}
+
+		if _, err := conn.Write(part[:1]); err != nil {
+			return
 		}
 	}
 }

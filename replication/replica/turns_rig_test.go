@@ -34,6 +34,8 @@ type timedDisk struct {
 	window *groupcommit.Window
 	head   chan struct{} // holds an element while a request is carried out
 	speed  atomic.Pointer[diskSpeed]
+	// longLag is how many nanoseconds the runner of long writes needs to learn that the disk has completed them.
+	longLag atomic.Int64
 
 	flushes     atomic.Int64
 	longestRead atomic.Int64 // in bytes; it changes only under mu
@@ -132,6 +134,10 @@ func (f timedBatches) DoBatch(_ *vfs.AIOQueues, list []vfs.IO) {
 		all.Go(func() { list[i].Err = do(list[i].Data, list[i].Off, false) })
 	}
 	all.Wait()
+
+	if len(list) > 0 && len(list[0].Data) > maxShort {
+		time.Sleep(time.Duration(f.disk.longLag.Load()))
+	}
 }
 
 type turnsNode struct {

@@ -77,6 +77,9 @@ func TestSmallWriteSharesTheFlushOfANeighboursLargeOne(t *testing.T) {
 			noErr(t, writeTo(copying, 0, filled(1<<20, 2)))
 		}
 
+		// The small write is queued behind the large one, and yet is the first to ask for a flush.
+		n.disk.longLag.Store(int64(500 * time.Microsecond))
+
 		before, ended := n.disk.flushes.Load(), make(chan error)
 		go func() { ended <- writeTo(copying, 0, filled(1<<20, 3)) }()
 		time.Sleep(time.Millisecond) // The disk is in the middle of the large write.

@@ -177,7 +177,11 @@ func (r *replica) runBatch(l *batchLane, x *writeBatch) {
 		w.err = r.admit(w.job)
 		w.isAdmitted = w.err == nil
 	}
+
+	window := x.writes[0].p.window
+	r.flushers.BeginBatch(window)
 	r.executeBatch(x)
+	r.flushers.EndBatch(window)
 	r.use.RUnlock()
 
 	r.batches.mu.Lock()

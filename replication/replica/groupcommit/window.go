@@ -30,6 +30,7 @@ type Window struct {
 	pause     func(time.Duration)
 	flushTime atomic.Int64 // the lower quartile of recent
 	writers   atomic.Int32
+	busyFiles atomic.Int32 // those with a batch under way, whose data may take many flush times
 
 	mu     sync.Mutex // guards the fields below
 	recent [timedFlushes]time.Duration
@@ -106,7 +107,21 @@ func (w *Window) AddWriters(n int) { w.writers.Add(int32(n)) }
 
 // Flushers counts those who will soon ask for the flush of one file. They are one writer for the disk's window, because
 // only one of them at a time reaches the disk. The zero value is ready for use, also concurrently.
-type Flushers struct{ count atomic.Int32 }
+type Flushers struct{ count, batches atomic.Int32 }
+
+// BeginBatch notes that the file has a batch under way, until EndBatch is called with the same window.
+func (f *Flushers) BeginBatch(w *Window) {
+	if f.batches.Add(1) == 1 {
+		w.busyFiles.Add(1)
+	}
+}
+
+// EndBatch undoes BeginBatch.
+func (f *Flushers) EndBatch(w *Window) {
+	if f.batches.Add(-1) == 0 {
+		w.busyFiles.Add(-1)
+	}
+}
 
 // Enter counts the caller until it calls Leave with the same window.
 func (f *Flushers) Enter(w *Window) {
@@ -123,8 +138,18 @@ func (f *Flushers) Leave(w *Window) {
 }
 
 // HoldFlush waits on a slow disk until a flush has as many callers as there are writers, for at most one flush time.
+// For a quarter of that time it also waits for the other batches: a short write that was queued behind a long batch
+// completes together with it, and would otherwise begin its flush a moment too early for both.
 func (w *Window) HoldFlush(callers func() int) {
-	for i := 0; i < pausesPerFlush && w.IsSlow() && callers() < int(w.writers.Load()); i++ {
+	for i := 0; i < pausesPerFlush && w.IsSlow(); i++ {
+		expected := w.writers.Load()
+		if i < pausesPerFlush/4 {
+			expected = max(expected, w.busyFiles.Load())
+		}
+		if callers() >= int(expected) {
+			return
+		}
+
 		w.pauseOnce()
 	}
 }

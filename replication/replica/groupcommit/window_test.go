@@ -96,3 +96,27 @@ func TestFlushWaitsForOtherFilesButNotForItsOwn(t *testing.T) {
 		t.Errorf("a flush has waited %v for a writer that had left, want no wait", *waited-flush)
 	}
 }
+
+func TestFlushWaitsBrieflyForTheBatchOfAnotherFile(t *testing.T) {
+	const flush = 8 * time.Millisecond
+
+	w, waited := windowOf(flush)
+	expectWait := func(beside string, want time.Duration) {
+		*waited = 0
+		w.HoldFlush(func() int { return 1 })
+		if *waited != want {
+			t.Errorf("a flush has waited %v beside %s, want %v", *waited, beside, want)
+		}
+	}
+
+	var own, other Flushers
+	own.BeginBatch(w)
+	own.BeginBatch(w)
+	expectWait("a second batch of its own file", 0)
+
+	other.BeginBatch(w)
+	expectWait("a long batch of another file", flush/4)
+
+	other.EndBatch(w)
+	expectWait("a batch that has ended", 0)
+}

@@ -12,7 +12,7 @@ const (
 	// A command may take mostFactor times the disk's overhead. Where that exceeds longLatency, as on a hard disk, the
 	// latency matters more than the last part of the rate, and the factor falls as far as leastFactor.
 	mostFactor, leastFactor = 5, 3
-	longLatency             = 50 * time.Millisecond
+	longLatency             = 90 * time.Millisecond
 	// A period lasts for at least leastPeriod, unless it is a probe, and has at least leastSamples commands.
 	leastPeriod, leastSamples = 50 * time.Millisecond, 3
 	// The time between probes is at least leastProbeGap, and probeGapFactor times the latency in a probe.
@@ -88,10 +88,13 @@ func (l *loadLimit) endProbe(probe point, now time.Duration) {
 
 	perByte := max(l.steady.latency-probe.latency, 0) / (l.steady.load - probe.load)
 	overhead := time.Duration(max(probe.latency-perByte*probe.load, 1))
-	if l.overhead != 0 {
-		overhead = (overhead + l.overhead) / 2
+
+	// Stalls and the flushes of neighbours only lengthen a probe, so a lower result deserves more trust.
+	if l.overhead != 0 && overhead > l.overhead {
+		l.overhead = (overhead + l.overhead) / 2
+	} else {
+		l.overhead = max(overhead, l.overhead/3)
 	}
-	l.overhead = overhead
 }
 
 // adapt moves the limit to the load at which commands take the target time. A light load does not raise it far, so the

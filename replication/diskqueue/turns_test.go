@@ -64,3 +64,21 @@ func TestDiscardCopiesOneStepAtATimeOnlyBesideAnotherVolume(t *testing.T) {
 		}
 	})
 }
+
+func TestEstimateOfTheOverheadFallsFasterThanItRises(t *testing.T) {
+	const ms = time.Millisecond
+
+	for _, c := range []struct{ before, measured, want time.Duration }{
+		{0, 12 * ms, 12 * ms},
+		{12 * ms, 20 * ms, 16 * ms},
+		{12 * ms, 5 * ms, 5 * ms},
+		{12 * ms, ms, 4 * ms},
+	} {
+		l := loadLimit{overhead: c.before, steady: point{8 << 20, float64(c.measured + 8*ms)}}
+		l.endProbe(point{1 << 20, float64(c.measured + ms)}, time.Second)
+
+		if l.overhead != c.want {
+			t.Errorf("a probe of %v has changed %v to %v, want %v", c.measured, c.before, l.overhead, c.want)
+		}
+	}
+}

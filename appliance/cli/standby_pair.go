@@ -60,12 +60,12 @@ func (standbyPairCmd) Help() string {
 }
 
 func (cmd standbyPairCmd) Run(e *env) error {
-	lines, err := secretLines(e, "the invitation", "", 1)
+	token, err := readToken(e, "the invitation", "")
 	if err != nil {
 		return err
 	}
 	return e.call(func(c *api.Client) error {
-		p := api.PairStandby{Token: lines[0], DryRun: true}
+		p := api.PairStandby{Token: token, DryRun: true}
 		if p.SetStandby, err = cmd.settings(e, c); err != nil {
 			return err
 		}

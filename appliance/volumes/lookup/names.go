@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -22,7 +23,7 @@ func MayNameSnapshot(name string) error {
 	if err := catalog.CheckSnapshotName(name); err != nil {
 		return api.Errorf(api.ErrInvalid.In("name"), "", "name: %v", err)
 	}
-	return nil
+	return requests.CheckNewName(name)
 }
 
 // CheckNameFree refuses a name for a volume if another volume has it, or has a name so similar that hosts or CLI

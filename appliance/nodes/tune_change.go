@@ -145,7 +145,7 @@ func parseTunable(key, text, host string) (t config.Timeout, v time.Duration, er
 		return t, 0, api.Errorf(api.ErrInvalid.In("host"), "leave --host out", "%s holds for all hosts alike", t.Key)
 	}
 	if v, err = input.Duration(text); err != nil {
-		return t, 0, api.Errorf(api.ErrInvalid.In("set"), "", "%s: %v", t.Key, err)
+		return t, 0, api.Errorf(api.ErrInvalid.In("set"), "it may be "+t.Range(), "%s: %v", t.Key, err)
 	}
 	if !t.Allows(v) {
 		return t, 0, api.Errorf(api.ErrInvalid.In("set"), "", "%s: %s is not %s", t.Key, config.FormatDuration(v),

@@ -63,7 +63,7 @@ func SignedDuration(text string) (time.Duration, error) {
 	case commaGroup.MatchString(clean):
 		return 0, fmt.Errorf("%.80q is ambiguous: write thousands without a comma, and a fraction with a point", text)
 	case bareNumber.MatchString(clean):
-		return 0, fmt.Errorf("%s has no unit: write %q for seconds, or %q for minutes", clean, clean+"s", clean+"m")
+		return 0, fmt.Errorf("%s has no unit: write %q for seconds; other units are ms, m, h and d", clean, clean+"s")
 	}
 
 	return sumOfParts(text, article.ReplaceAllString(clean, "1 "))

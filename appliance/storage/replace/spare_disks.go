@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // This file handles spare disks: blank disks that an admin names to replace unencrypted pools by encrypted ones
@@ -26,6 +27,7 @@ const encryptionOverhead = 16 << 20
 func (m *Manager) CheckSpares(ctx context.Context, named []api.Spare) (all []catalog.SpareDisk, err error) {
 	st := m.c.Cluster.State()
 	for _, w := range named {
+		w.By = input.DiskPath(w.By)
 		if repeatsSpareOrder(st, w) {
 			continue
 		}

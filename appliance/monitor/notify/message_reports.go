@@ -77,6 +77,7 @@ func (x explainer) explain(m *Message) {
 	if top == problem {
 		m.leadWithProblem(m.Items, x.Warnings)
 	}
+	m.Title = withReturns(m.Title, short, x.Warnings)
 	if x.isKnown && !slices.ContainsFunc(m.Items, Item.isDataLoss) { // "all data is on 2 nodes" would contradict it
 		m.State = x.Words.Impact(x.Warnings)
 	}

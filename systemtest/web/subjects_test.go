@@ -152,7 +152,8 @@ func (o office) searchesEachKind() {
 		{"a drive has died", "Replace a disk", "Choose the"}, {"node failed", "Replace a node", "Choose the"},
 		{"pool is full", "Free up space in a pool", "Choose the"},
 		{"noop", "Failover", "Timeouts of single hosts"}, {"login timeout", "Failover", "Timeouts of single hosts"},
-		{"chap", "Hosts", "Add a host"}, {"clone vm1", "Copy…", "vm1"}, {"grow vm1", "Resize…", "Resize vm1"},
+		{"chap", "Hosts", "Add a host"}, {"copy vm1", "Copy…", "vm1"}, {"roll back vm1", "Roll back…", "Snapshots"},
+		{"grow vm1", "Resize…", "Resize vm1"},
 		{"rebalance", "Rebalance…", "Nothing to move"}} {
 		o.searches(c[0], c[1])
 		o.pressesEnter()

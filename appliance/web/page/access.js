@@ -157,6 +157,18 @@ export const exporting = v => ({
 const hostsOf = v => v.lun?.host_luns ?? v.maps ?? []
 
 /**
+ * scriptHosts names the hosts and initiators of a volume that may need a script of their own. The empty name stands for
+ * all initiators of an export without hosts, whose scripts differ only if they have timeouts of their own.
+ */
+export function scriptHosts(v) {
+  const hosts = hostsOf(v).map(m => m.host)
+  const { initiators } = ownRuleOf(v.lun)
+  if (hosts.length) return [...hosts, ...initiators]
+
+  return initiators.length > 1 ? ['', ...initiators] : []
+}
+
+/**
  * mayGet tells whether a volume can be given to a host that lacks it. An export to any name has no list to add it to.
  * @param {import('../api_types.js').Volume} v
  * @param {string} host
@@ -216,7 +228,7 @@ export function access(v, connections) {
   if (!v.lun && !maps.length) return card('Access', about, h('p', { class: 'empty' }, 'No host can use this volume yet.'))
 
   const further = knownHosts().map(x => x.name).filter(name => mayGet(v, name))
-  const actions = [!v.belongs_to && setUpButton({ volume: v.name, hosts: [...maps.map(m => m.host), ...v.lun?.other_initiators ?? []] }),
+  const actions = [!v.belongs_to && setUpButton({ volume: v.name, hosts: scriptHosts(v) }),
     free && further.length > 0 && press('Add a host…', () => addHosts(v, further)), v.lun && free && press('Stop exporting…', () => end(v))]
   return card('Access', { ...about, actions },
     v.belongs_to && h('p', { class: 'hint' }, `${systemOf(v.belongs_to)} connects its hosts to this volume by itself.`),

@@ -85,6 +85,11 @@ export async function unannounced(method, path, body, key) {
 
 /** exchange sends one request. A Blob is sent as it is, and any other body as JSON. */
 async function exchange(method, path, body, key) {
+  // A browser would drop such a name from the path, and so make another call.
+  if (/\/\.\.?(\/|$)/.test(path.split('?')[0])) {
+    throw new Refused(400, { message: 'A browser cannot send the names "." and "..".', hint: 'Use the command line for this.' })
+  }
+
   const headers = {}
   if (accepted.has(key)) headers['Pmsapp-Accept'] = accepted.get(key).join()
   if (method !== 'GET') headers['Idempotency-Key'] = key

@@ -5,7 +5,7 @@ import { digits } from './format.js'
 import { Refused } from './api.js'
 import { asSentences, badge } from './parts.js'
 import { notice, sure } from './form.js'
-import { withLinks } from './manual_links.js'
+import { withControls } from './guide_links.js'
 
 /**
  * A Step is the change of one thing. `values` are those of the dialog's fields.
@@ -45,7 +45,7 @@ function renderRows(rows) {
   const all = /** @type {(keyof typeof states)[]} */ (Object.keys(states)).map(state => ({ state, its: rows.filter(r => r.state === state) })).filter(x => x.its.length)
   return h('div', {}, h('p', { role: 'status' }, h('b', {}, all.map(x => `${digits(x.its.length)} ${states[x.state][1]}`).join(', '))),
     h('ul', { tabindex: 0, 'aria-label': 'What happens to each' }, all.flatMap(x => x.its).slice(0, maxListed).map(r =>
-      h('li', {}, h('b', {}, r.step.name), badge(...states[r.state]), r.text && h('span', { class: 'hint' }, withLinks(r.text)))),
+      h('li', {}, h('b', {}, r.step.name), badge(...states[r.state]), r.text && h('span', { class: 'hint' }, withControls(r.text)))),
     rows.length > maxListed && h('li', {}, `and ${digits(rows.length - maxListed)} more`)))
 }
 

@@ -24,13 +24,9 @@ function show(next) {
   redraw()
 }
 
-/** @param {Sheet} sheet */
-const downloadLink = sheet => h('a', { class: 'button', download: `pmsapp-catalog-sheet-${sheet.id}.txt`,
-  href: `data:text/plain;charset=utf-8,${encodeURIComponent(`${sheet.lines.join('\n')}\n`)}` }, 'Download the sheet')
-
 function sheetStepBody() {
   const { sheet } = shown
-  if (sheet) return h('div', {}, printableSheet(sheet, () => show({ sheet, isKept: true }), downloadLink(sheet)))
+  if (sheet) return h('div', {}, printableSheet(sheet, () => show({ sheet, isKept: true }), 'catalog'))
 
   return form({
     key: 'catalog-sheet', button: 'Show the sheet',

@@ -7,9 +7,6 @@ import { press } from './parts.js'
 /** @type {{title: string, dialog: HTMLDialogElement} | undefined} */
 let shown
 
-// After Back the dialog would lie above the page of something else.
-globalThis.addEventListener?.('hashchange', () => shown?.dialog.close())
-
 /**
  * dialogButton opens a dialog with what `make` returns. While that is open, the choices of its form follow the cluster.
  * @param {string} title  tells the dialog from the others of the view

@@ -8,12 +8,23 @@ export const aboutEncryption = 'This protects disks that are stolen or sent back
 /** @typedef {{id: string, lines: string[]}} Sheet */
 
 /**
- * printableSheet shows a recovery sheet with buttons to print it and to confirm. `has` is called on confirmation.
- * @type {(sheet: Sheet, has: () => void, otherAction?: any) => any[]}
+ * sheetWithButtons shows a recovery sheet, with buttons to print it and to save it under a name.
+ * @type {(lines: string[], name: string, confirmation: any) => any[]}
  */
-export const printableSheet = (sheet, has, otherAction = '') => [h('pre', { class: 'sheet' }, sheet.lines.join('\n')),
-  h('p', { class: 'row' }, h('button', { type: 'button', class: 'main', onclick: () => print() }, 'Print'), otherAction,
-    h('button', { type: 'button', onclick: has }, 'I have the sheet'))]
+export const sheetWithButtons = (lines, name, confirmation) => [
+  h('pre', { class: 'sheet' }, lines.join('\n')),
+  h('p', { class: 'row' },
+    h('button', { type: 'button', class: 'main', onclick: () => print() }, 'Print'),
+    h('a', { class: 'button', download: `pmsapp-${name}.txt`,
+      href: `data:text/plain;charset=utf-8,${encodeURIComponent(`${lines.join('\n')}\n`)}` }, 'Download the sheet'),
+    confirmation)]
+
+/**
+ * printableSheet shows the sheet for the disks or for the catalog. `has` is called on confirmation.
+ * @type {(sheet: Sheet, has: () => void, kind?: string) => any[]}
+ */
+export const printableSheet = (sheet, has, kind = 'disk') => sheetWithButtons(sheet.lines, `${kind}-sheet-${sheet.id}`,
+  h('button', { type: 'button', onclick: has }, 'I have the sheet'))
 
 /**
  * sheetNeededWarning warns, before quorum is forced, that no other node will be there to unlock this node's disks.

@@ -6,6 +6,7 @@ import { known, refresh } from './store.js'
 import { callOf } from './roles.js'
 import { asSentences, press, sentence, trouble } from './parts.js'
 import { withLinks } from './manual_links.js'
+import { withControls } from './guide_links.js'
 
 /**
  * form is a form that makes one change. Its fields, if any, are {name, label, hint, value, type, options, check,
@@ -257,14 +258,21 @@ const nothing = x => x.type === 'check' ? false : x.type === 'lines' || x.type =
 /** tell shows beside a field what is wrong with it. An empty text means that nothing is. */
 function tell(input, text) {
   if (!input.wrong) return
-  input.wrong.replaceChildren(withLinks(text))
+  input.wrong.replaceChildren(withControls(text))
   if (text) input.setAttribute('aria-invalid', 'true')
   else input.removeAttribute('aria-invalid')
 }
 
+// After Back a dialog would lie above the page of something else. The event comes late, so a dialog stays if it was opened
+// at the new address, as is the notice about a new volume.
+globalThis.addEventListener?.('hashchange', () => {
+  for (const d of document.querySelectorAll('dialog[open]:not([closedby])')) if (d.openedAt !== location.hash) d.close()
+})
+
 /** box opens a dialog with a title. */
 export function box(title, ...content) {
   const d = h('dialog', { 'aria-label': title }, h('h2', {}, title), content)
+  d.openedAt = location.hash
   d.onclose = () => {
     if (!d.open) d.remove() // The event comes late, so reopen may have been faster.
   }

@@ -17,7 +17,7 @@ import { columns, keyFigures, linkTo, withIcon, stateOf, sum, textOf, withHint, 
 import { called, isActive, isGuest, kindOf, ownerHref, ownerKey, titleOf } from './volume_owners.js'
 import { opens } from './guide_links.js'
 import { instantsOf } from './guest_disk_groups.js'
-import { kept, confirmDeleteSnapshots, warningBadges } from './snapshot_list.js'
+import { isLocked, kept, confirmDeleteSnapshots, warningBadges } from './snapshot_list.js'
 import { confirmBackup, confirmSnapshot } from './volume_bulk_actions.js'
 import { discardEffects, discardRequest, requestRollback } from './snapshot_rollback.js'
 import { ownWarnings } from './subject_warnings.js'
@@ -124,7 +124,7 @@ function snapshotGroupList(o, disks) {
       { head: 'Used', class: 'num', down: true, by: used, cell: x => bytesIf(used(x)) },
       { head: 'Kept', cell: x => kept(x.snapshots[0]) },
       { head: '', cell: x => [rowActions(x.snapshots[0].name, !x.ofOwner && !o.template && press('Roll back…', () => confirmRollback(o, x)),
-        snapshotFilesButton(o.id, x.snapshots[0].name), press('Delete…', () => confirmDeleteSnapshots(x.snapshots, volumeOf), true)),
+        snapshotFilesButton(o.id, x.snapshots[0].name), !x.snapshots.every(isLocked) && press('Delete…', () => confirmDeleteSnapshots(x.snapshots, volumeOf), true)),
       x.ofOwner && hintLine('Roll back in Proxmox')] }],
     actions: [['Delete…', chosen => confirmDeleteSnapshots(chosen.flatMap(x => x.snapshots), volumeOf), true]],
   })

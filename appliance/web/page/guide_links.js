@@ -1,9 +1,11 @@
 // @ts-check
-// The URLs of guides. A URL holds all choices that were made in a guide, so it shows the same step after a reload, and
-// on another node. It never has a secret, and opening it never changes anything.
+// Links to guides, and to the places that do what a command does. The URL of a guide holds all choices that were made
+// in it, so it shows the same step after a reload, and on another node. It never has a secret, and opening it never
+// changes anything.
 import { h } from './dom.js'
 import { may } from './roles.js'
-import { redraw } from './store.js'
+import { known, redraw } from './store.js'
+import { withLinks } from './manual_links.js'
 
 /** @import { Choices } from './guide.js' */
 
@@ -66,6 +68,29 @@ export const guideHref = (guide, choices = {}) => `#/repairs/${guide}${query(cho
 export const opens = (text, guide, choices, main) => !may(callOfGuide(guide)) ? ''
   : h('a', { class: `button small${main ? ' main' : ''}`, href: guideHref(guide, choices) }, text)
 
+/**
+ * guideAt returns the name of the guide that an address shows, or nothing.
+ * @param {string} [address]
+ */
+export const guideAt = (address = '') => /#\/repairs\/([^?]+)/.exec(address)?.[1] ?? ''
+
+/**
+ * callers has the addresses of the guides that have led to the present one, the nearest last.
+ * @type {string[]}
+ */
+const callers = []
+
+export const callingGuide = () => callers.at(-1)
+
+globalThis.addEventListener?.('hashchange', ({ oldURL, newURL }) => {
+  const from = guideAt(oldURL)
+  const to = guideAt(newURL)
+
+  if (!from || !to) callers.length = 0
+  else if (to === guideAt(callingGuide())) callers.pop()
+  else if (to !== from) callers.push(oldURL.slice(oldURL.indexOf('#')))
+})
+
 /** @returns {Choices} */
 export const currentChoices = () => Object.fromEntries(new URLSearchParams(location.hash.split('?')[1]))
 
@@ -94,4 +119,91 @@ export function saveChoicesWhenDone(more) {
     saveChoices(choices)
     redraw()
   }
+}
+
+// The nodes word their messages for the command line, too. Where one names a command, the page adds a link.
+
+/**
+ * places has the name of each place, its address, the first words of its commands, and the call that a user needs there.
+ * The longest words that match count. The last row has the commands that the page cannot replace.
+ * @type {[string, string, string, string?][]}
+ */
+const places = [
+  ['Overview', '', 'status, top, warning'],
+  ['Volumes', 'volumes', 'volume, lun, clone, trace, snapshot'],
+  ['Shares', 'shares', 'share'],
+  ['Protection', 'protection', 'schedule, cluster protection'],
+  ['Backups', 'backups', 'backup, repository'],
+  ['Standby site', 'standby', 'standby'],
+  ['Hosts', 'hosts', 'host'],
+  ['Address groups', 'hosts?tab=address-groups', 'address-group'],
+  ['Paths', 'hosts?tab=paths', 'leader affinity, lun verify'],
+  ['Nodes and pools', 'nodes', 'node, pool, disk list, cluster shutdown, cluster upgrade, catalog compare'],
+  ['Network', 'nodes?tab=network', 'virtual-address, home-address, node cable'],
+  ['Power', 'nodes?tab=power', 'ups'],
+  ['Catalog backups', 'nodes?tab=catalog-backups', 'catalog'],
+  ['Encryption', 'nodes?tab=encryption', 'encryption'],
+  ['Downloads', 'nodes?tab=downloads', 'support, catalog backup', 'GET /v1/support'],
+  ['Events', 'events', 'event, task, resync'],
+  ['Settings', 'settings', 'notify, heartbeat, certificate, cluster name'],
+  ['Users', 'settings?tab=users', 'user, token, second-factor', 'GET /v1/users'],
+  ['Space', 'settings?tab=space', 'cluster space'],
+  ['Failover', 'settings?tab=failover', 'tune, drill'],
+  ['Add a disk', 'repairs/add-disk', 'pool add, pool join, pool extend'],
+  ['Replace a disk', 'repairs/replace-disk', 'pool replace'],
+  ['Add a node', 'repairs/add-node', 'node token'],
+  ['Replace a node', 'repairs/replace-node', 'node replace'],
+  ['Remove a node', 'repairs/remove-node', 'node remove, node drain'],
+  ['Maintenance of a node', 'repairs/maintenance', 'node maintenance'],
+  ['Transfer leadership', 'repairs/hand-over', 'hand-over, leader transfer'],
+  ['Move a volume', 'repairs/move-replica', 'volume replica move'],
+  ['Force an older replica', 'repairs/force', 'volume force'],
+  ['Force unexport', 'repairs/withdraw', 'volume force-unexport'],
+  ['Force quorum', 'repairs/go-alone', 'cluster force-quorum'],
+  ['Find nodes at new addresses', 'repairs/meet', 'cluster rediscover'],
+  ['Change the keys', 'repairs/new-keys', 'cluster rekey'],
+  ['Finish the upgrade', 'repairs/upgrade', 'cluster upgrade finish'],
+  ['Add a repository', 'repairs/add-repository', 'repository add'],
+  ['Restore from a backup', 'repairs/restore', 'backup restore'],
+  ['', '', 'backup browse, backup delete-gone, node linger, node restart, pool extract, pool format, pool inspect, ' +
+    'pool leftover, pool repair, second-factor remove, share accept-files, share disable, share reset-clock, ' +
+    'share uncertain-files, snapshot read, volume take-kept-blocks'],
+]
+
+const placesByCommand = new Map(places.flatMap(([name, address, commands, call]) =>
+  commands.split(', ').map(command => [command, { name, href: `#/${address}`, call }])))
+
+/** The commands of these places name a volume or a share first. */
+const listsOfVolumes = ['Volumes', 'Shares']
+
+/**
+ * placeOf returns the place for the words after "pmsapp", if there is one that the user may use.
+ * @type {(words: string[]) => {name: string, href: string} | undefined}
+ */
+export function placeOf(words) {
+  const place = [3, 2, 1].map(count => placesByCommand.get(words.slice(0, count).join(' '))).find(Boolean)
+  if (!place?.name || !may(place.call ?? (callOfGuide(guideAt(place.href)) || 'GET /v1/status'))) return undefined
+
+  /** @type {import('../api_types.js').Volume[]} */
+  const volumes = listsOfVolumes.includes(place.name) && known.answers.get('/v1/status')?.volumes || []
+  const volume = volumes.find(v => v.name === words[words[1] === 'replica' ? 3 : 2])
+  if (!volume) return place
+
+  const tab = words[0] === 'snapshot' ? '?tab=snapshots' : ''
+  return { name: volume.name, href: `#/${volume.share ? 'shares' : 'volumes'}/${volume.name}${tab}` }
+}
+
+/**
+ * withControls shows a message with its links to the manual, and then the places that do what its commands do. The set-up
+ * and the login have no such places.
+ * @type {(message?: string) => string | HTMLElement}
+ */
+export function withControls(message = '') {
+  const commands = known.who ? message.split('pmsapp ').slice(1) : []
+  const named = commands.flatMap(command => placeOf(command.split(/[,.:;)]*(?:\s|$)/)) ?? [])
+  const others = new Map(named.filter(place => place.href !== location.hash).map(place => [place.href, place.name]))
+  if (!others.size) return withLinks(message)
+
+  const links = [...others].map(([href, name], i) => [i > 0 && ', ', h('a', { href }, name)])
+  return h('span', {}, withLinks(message), ' In the web interface: ', links, '.')
 }

@@ -60,9 +60,9 @@ function destinationForm(s, v, old) {
     return [note('busy', `No other pool${v.class ? ` of the class ${v.class}` : ''} can take it. A node has only one replica of a volume.`),
       h('p', { class: 'row' }, opens('Add a disk…', 'add-disk', { node: old.node }), opens('Add a node…', 'add-node'))]
   }
-  const overLimit = overSubscription(v), place = (/** @type {Values} */ f) => JSON.parse(f.place || '["NODE","PATH"]')
+  const overLimit = overSubscription(), place = (/** @type {Values} */ f) => JSON.parse(f.place || '["NODE","PATH"]')
   return form({
-    key: `move-${v.id}-${old.node}`, button: 'Move replica', more: overLimit.offer,
+    key: `move-${v.id}-${old.node}`, button: 'Move replica', more: overLimit.more,
     fields: [{ name: 'place', label: 'Destination', type: 'radios', options: places.map(p => [JSON.stringify([p.node, p.path]), `${p.path} on ${p.node}`,
       `${bytes(p.free)} free of ${bytes(p.size)}${p.class ? `, class ${p.class}` : ''}${roomSuffix(s, p.node)}`]) }, overLimit.field],
     send: (/** @type {Values} */ f) => ({ path: path('volumes', v.name, 'replicas'), body: { instead: old.node, node: place(f)[0], pool: place(f)[1], ...overLimit.body(f) } }),

@@ -12,6 +12,7 @@ import { repositoriesOf } from './backup_jobs.js'
 import { adviceByRepository, addRepositorySteps, secretField } from './repository_forms.js'
 import { addDestination, allSchedules, backupSchedule, runSchedule } from './schedules.js'
 import { dialogButton } from './dialog.js'
+import { sheetWithButtons } from './encryption_sheet.js'
 
 /** @import { Guide, Step, Values } from './guide.js' */
 /** @import { Repository } from './backup_jobs.js' */
@@ -25,9 +26,7 @@ const sheetSteps = (r, isPrinted) => [
   { title: 'Print the recovery sheet', done: isPrinted, says: 'Without its passphrase nobody can read the backups after a fire. Keep it off-site, where only you can get at it.',
     body: () => r && whenLoaded(want(path('repositories', r.name, 'sheet'), Infinity), sheet => [
       !r.lock_days && note('busy', 'This repository has no object lock, so somebody who takes over the cluster can destroy the backups in it.'),
-      h('pre', { class: 'sheet' }, sheet.lines.join('\n')),
-      h('p', { class: 'row' }, h('button', { type: 'button', class: 'main', onclick: () => print() }, 'Print'),
-        h('a', { class: 'button', href: hrefWithChoices({ printed: '1' }) }, 'I have the sheet')),
+      sheetWithButtons(sheet.lines, `repository-sheet-${r.name}`, h('a', { class: 'button', href: hrefWithChoices({ printed: '1' }) }, 'I have the sheet')),
       adviceByRepository.get(r.name) && h('details', {}, h('summary', {}, 'More advice for this repository'), manualSteps(adviceByRepository.get(r.name).map(capital)))]) },
   { title: 'Type the passphrase from the sheet', done: r?.confirmed, says: 'That proves that the sheet can be read.', body: () => r && [form({
     key: `confirm-sheet-${r.name}`, button: 'Confirm', fields: [{ name: 'passphrase', label: 'Passphrase', ...secretField }],

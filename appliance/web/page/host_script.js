@@ -10,7 +10,7 @@ import { manualLink } from './manual_links.js'
 
 /** @typedef {import('../api_types.js').HostScript} Script */
 
-/** @typedef {{volume: string, hosts?: string[], snapshot?: string}} Subject  `hosts` are those of a mapped volume */
+/** @typedef {{volume: string, hosts?: string[], snapshot?: string}} Subject  `hosts` are those that may use it */
 
 /** lastKind is the kind of host that the user chose last. Most sites have only one. */
 let lastKind = ''
@@ -29,7 +29,7 @@ export const setUpButton = subject =>
 export function scriptChooser({ volume, hosts = [], snapshot }) {
   const kind = /** @type {HTMLSelectElement} */ (h('select', { id: 'script-kind', oninput: showScript }))
   const host = /** @type {HTMLSelectElement} */ (h('select', { id: 'script-host', oninput: load },
-    hosts.map(name => h('option', { value: name }, name))))
+    hosts.map(name => h('option', { value: name }, name || 'All initiators'))))
   const place = h('div', { 'aria-live': 'polite' })
   /** @type {Script[]} */
   let scripts = []

@@ -7,7 +7,7 @@ import { may } from './roles.js'
 import { icon } from './icons.js'
 import { heading } from './widgets.js'
 import { renderGuide, note } from './guide.js'
-import { guideHref, guidesOfNodes, callOfGuide } from './guide_links.js'
+import { callingGuide, callOfGuide, guideAt, guideHref, guidesOfNodes } from './guide_links.js'
 import { actionButtons, warnings } from './warning_remedies.js'
 import { manualFixGuide } from './warning_manual_steps.js'
 import { addDisk } from './guide_add_disk.js'
@@ -67,7 +67,21 @@ export function repairs() {
 export function repair(name) {
   const s = want('/v1/status'), guide = guides.get(name)
   if (!guide || !s || s.refused) return repairs()
-  if (name in standbyGuides) return renderGuide(name, guide, s, ['#/standby', 'Standby site'])
-  if (guidesOfNodes.has(name)) return renderGuide(name, guide, s, ['#/nodes', 'Nodes and pools'])
-  return renderGuide(name, guide, s, name in backupGuides || name in repositoryGuides ? ['#/backups', 'Backups'] : ['#/repairs', 'Maintenance'])
+
+  return renderGuide(name, guide, s, backFrom(name))
+}
+
+/**
+ * backFrom returns the address and the name of the guide that has opened a guide, or else of the view that offers it.
+ * @type {(name: string) => [string, string]}
+ */
+function backFrom(name) {
+  const address = callingGuide() ?? ''
+  const caller = guides.get(guideAt(address))
+
+  if (caller) return [address, caller.title]
+  if (name in standbyGuides) return ['#/standby', 'Standby site']
+  if (guidesOfNodes.has(name)) return ['#/nodes', 'Nodes and pools']
+
+  return name in backupGuides || name in repositoryGuides ? ['#/backups', 'Backups'] : ['#/repairs', 'Maintenance']
 }

@@ -4,7 +4,7 @@ import { Refused } from './api.js'
 import { found, known, redraw } from './store.js'
 import { dailyWork, may } from './roles.js'
 import { ago, bytes, digits, runnable, time } from './format.js'
-import { withLinks } from './manual_links.js'
+import { withControls } from './guide_links.js'
 
 /** badge shows a state in a few words. kind is good, busy, bad or quiet. */
 export const badge = (kind, text) => h('span', { class: `badge ${kind}${text.length > 24 ? ' long' : ''}` }, text)
@@ -156,8 +156,8 @@ export function capital(s) {
 /** asSentences joins texts, such as a message and its hint, as sentences. It leaves out empty ones. */
 export const asSentences = (...texts) => texts.filter(Boolean).map(capital).join(' ')
 
-/** sentence shows a message of a node as a sentence, with links where it cites the manual. */
-export const sentence = s => withLinks(capital(s))
+/** sentence shows a message of a node as a sentence, with links to the manual and to the controls that it means. */
+export const sentence = s => withControls(capital(s))
 
 /** loading stands in for an answer that has not come yet. */
 export const loading = () => h('p', {}, 'Loading …')

@@ -10,6 +10,7 @@ import { freezeChange, freezeFields, freezeFlag } from './guest_freeze.js'
 import { lockChange, lockFields, lockFlag } from './schedule_locks.js'
 import { dialogButton } from './dialog.js'
 import { rowActions } from './menu.js'
+import { mayDeleteForGood } from './roles.js'
 
 const href = x => `#/schedules/${encodeURIComponent(x.name)}`
 const day = 86400
@@ -55,12 +56,15 @@ export function schedules() {
   return card('Schedules', { key: 'schedules', icon: 'schedules' }, whenLoaded(list, () => [
     table('Schedules', ['Name', 'State', 'When', 'Keeps', 'Where', ''], list.map(x => ({ key: x.name, cells: [
       [h('a', { href: href(x) }, x.name), hintLine(x.volumes.includes('*') ? 'all volumes' : listing(x.volumes))], state(x), at(x), [kept(x), x.lock_days ? hintLine(`locked for ${count(x.lock_days, 'day')}`) : ''], destinations(x) || 'snapshots in the pools',
-      rowActions(x.name, actions(x))] })),
+      rowActions(x.name, scheduleActions(x))] })),
     'A schedule makes snapshots or backups regularly, and deletes the old ones.')]))
 }
 
-const actions = x => [runSchedule(x.name, !!x.backup_to), dialogButton(`Change ${x.name}`, () => rules(x), { text: 'Change the schedule' }),
-  pause(x), press('Delete…', () => remove(x), true)]
+export const scheduleActions = x => [runSchedule(x.name, !!x.backup_to), dialogButton(`Change ${x.name}`, () => rules(x), { text: 'Change the schedule' }),
+  (x.paused || mayEnd(x)) && pause(x), mayEnd(x) && press('Delete…', () => remove(x), true)]
+
+/** mayEnd tells whether the user may pause or delete a schedule. To end backups or locks counts as deleting for good. */
+const mayEnd = x => !(x.backup_to || x.lock_days) || mayDeleteForGood()
 
 export const newScheduleButton = () => dialogButton('Create a schedule', () => rules())
 
@@ -69,7 +73,7 @@ export function schedule(name) {
   if (!x || !want('/v1/status')) return loading() // the form needs the repositories of the status
   if (x.refused) return h('div', {}, h('h1', {}, name), trouble(x.refused), h('a', { href: '#/schedules' }, 'All schedules'))
   return h('div', { 'data-key': x.name }, heading(x.name, { back: ['#/protection', 'Protection'], sign: 'schedules', badge: state(x) },
-    actions(x)),
+    scheduleActions(x)),
     x.trouble ? h('p', { class: 'error' }, `${x.trouble}.`) : '',
     facts([['Schedule', `${at(x)}, ${x.zone}`], ['Keeps', kept(x)], ['Backups to', destinations(x)],
       ['Volumes', x.matching_volumes.length ? listing(x.matching_volumes) : 'none: no volume has such a name'],

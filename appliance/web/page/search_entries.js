@@ -13,8 +13,9 @@ import { nodeActions, nodeState } from './nodes.js'
 import { poolActions } from './pool_table.js'
 import { repositoryActions, repositoryHref } from './repository_views.js'
 import { rebalanceButton } from './pool_rebalance.js'
-import { allSchedules } from './schedules.js'
-import { places } from './search_places.js'
+import { allSchedules, scheduleActions } from './schedules.js'
+import { places, tabsOfSubjects } from './search_places.js'
+import { actionKeywords, fillers } from './search_words.js'
 import { volumeActions } from './volume_actions.js'
 import { knownHosts, stateOf, textOf, worstVolume } from './volume_columns.js'
 import { called, isGuest, kindOf, nameOf, ownerHref, ownerKey, titleOf, volumeHref } from './volume_owners.js'
@@ -29,7 +30,8 @@ import { called, isGuest, kindOf, nameOf, ownerHref, ownerKey, titleOf, volumeHr
  * @property {string} [detail]
  * @property {string} [keywords]  are searched, and not shown
  * @property {() => any} [state]
- * @property {boolean} [isUnowned]  it is a volume or a share that no guest or claim has
+ * @property {string} [kind]  of a subject, as in tabsOfSubjects
+ * @property {string} [href]  of a subject's page
  * @property {() => object} [actions]  its values are the controls of a subject
  */
 
@@ -47,57 +49,77 @@ const goTo = href => () => { location.hash = href }
  * @type {(query: string) => Record<string, Entry[]>}
  */
 export function findEntries(query) {
-  const words = query.toLowerCase().split(/\s+/).filter(Boolean)
+  const words = wordsOf(query)
   const status = want('/v1/status')
   const all = status ? subjects(status) : []
   if (!words.length) return { Actions: pageActions().slice(0, maxInGroup) }
 
   // In "resize erp" one word names the subject, and the other its action.
-  const named = new Set(words.flatMap(word => best(all, [word])))
-  const ownActions = words.length > 1 ? [...named].flatMap(actionsOf) : []
+  const named = new Set(words.length > 1 ? words.flatMap(word => best(all, [word])) : [])
+  const ownActions = [...[...named].flatMap(actionsOf), ...actionsOfExamples(all.filter(x => !named.has(x)), words)]
 
   return {
     'In this cluster': best(all, words),
-    'Actions': best([...ownActions, ...pageActions(), ...clusterActions(), ...guideEntries(), ...ownActions.length ? [] : volumeActionsNamed(all, words)], words),
-    'Pages': best(places.map(({ name, href, keywords }) => ({ title: name, keywords, sign: 'right', open: goTo(href) })), words),
+    'Actions': best([...pageActions(), ...clusterActions(), ...guideEntries(), ...ownActions, ...rowActions()], words),
+    'Pages': best([...pageEntries(), ...tabEntries([...named, ...examples(all.filter(x => !named.has(x)), 1)], words)], words),
   }
 }
 
 /**
- * best returns the entries that have all words. Whole words and words of the title count, and then short titles.
+ * wordsOf leaves out the punctuation after each word.
+ * @param {string} text
+ */
+const wordsOf = text => text.toLowerCase().split(/[,:?…]*(?:\s|$)/).filter(Boolean)
+
+/**
+ * needed returns the words that a result must have.
+ * @param {string[]} words
+ */
+const needed = words => words.every(word => fillers.has(word)) ? words : words.filter(word => !fillers.has(word))
+
+/**
+ * best returns the entries that have all words. A title that is the query comes first. Then whole words and words of the
+ * title count, and then short titles.
  * @type {(entries: Entry[], words: string[]) => Entry[]}
  */
 function best(entries, words) {
+  const neededWords = needed(words)
   const scored = entries.flatMap(entry => {
-    const title = entry.title.toLowerCase()
-    const text = `${title} ${entry.detail ?? ''} ${entry.keywords ?? ''}`.toLowerCase()
-    if (!words.every(word => text.includes(word))) return []
+    const text = `${entry.title} ${entry.detail ?? ''} ${entry.keywords ?? ''}`.toLowerCase()
+    if (!neededWords.every(word => text.includes(word))) return []
 
-    const [wholeWords, titleWords] = [text, title].map(x => x.split(/[\s…]/))
-    const score = words.reduce((n, word) => n + Number(wholeWords.includes(word)) + Number(titleWords.some(own => own.startsWith(word))), 0)
-    return [{ entry, score }]
+    const [wholeWords, titleWords] = [text, entry.title].map(wordsOf)
+    const score = neededWords.reduce((n, word) => n + Number(wholeWords.includes(word)) + Number(titleWords.some(own => own.startsWith(word))), 0)
+    return [{ entry, score, isExact: titleWords.join() === words.join() }]
   })
 
-  scored.sort((a, b) => b.score - a.score || a.entry.title.length - b.entry.title.length)
-  return scored.slice(0, maxInGroup).map(x => x.entry)
+  scored.sort((a, b) => Number(b.isExact) - Number(a.isExact) || b.score - a.score || a.entry.title.length - b.entry.title.length)
+
+  // The same action of many subjects must not crowd out other actions.
+  const firsts = [...groupBy(scored, x => x.entry.title).values()].map(same => same[0])
+  return [...new Set([...firsts, ...scored])].slice(0, maxInGroup).map(x => x.entry)
 }
+
+/** @type {(kind: string, href: string) => {kind: string, href: string, open: () => void}} */
+const subjectAt = (kind, href) => ({ kind, href, open: goTo(href) })
 
 /** @type {(s: Status) => Entry[]} */
 function subjects(s) {
   return [
     ...guests(s),
     ...s.volumes.map(v => ({ title: nameOf(v), detail: `${v.share ? 'Share' : 'Volume'}${v.belongs_to ? ` of ${called(v.belongs_to)}` : ''}`,
-      keywords: textOf({ ...v, served_by: '' }), sign: v.share ? 'shares' : 'volumes', open: goTo(volumeHref(v)),
-      isUnowned: !v.belongs_to, state: () => badge(...stateOf(v)), actions: () => volumeActions(v, s) })),
+      keywords: textOf({ ...v, served_by: '' }), sign: v.share ? 'shares' : 'volumes',
+      ...subjectAt(v.belongs_to ? 'disk' : v.share ? 'share' : 'volume', volumeHref(v)), state: () => badge(...stateOf(v)), actions: () => volumeActions(v, s) })),
     ...s.nodes.flatMap(n => [
-      { title: n.name, detail: 'Node', keywords: `${n.role} ${n.address}`, sign: 'nodes', open: goTo(nodeHref(n.name)),
+      { title: n.name, detail: 'Node', keywords: `${n.role} ${n.address}`, sign: 'nodes', ...subjectAt('node', nodeHref(n.name)),
         state: () => nodeState(n), actions: () => nodeActions(s, n) },
       ...n.pools.map(p => ({ title: `${p.path} of ${n.name}`, detail: 'Pool', keywords: `${p.title ?? ''} ${p.class ?? ''}`, sign: 'disk',
-        open: goTo(nodeHref(poolName(n, p))), actions: () => poolActions(s, n, p) }))]),
+        ...subjectAt('pool', nodeHref(poolName(n, p))), actions: () => poolActions(s, n, p) }))]),
     ...(s.backups?.repositories ?? []).map(r => ({ title: r.name, detail: 'Repository', keywords: r.address, sign: 'backups',
-      open: goTo(repositoryHref(r.name)), actions: () => repositoryActions(s, r) })),
-    ...knownHosts().map(x => ({ title: x.name, detail: 'Host', keywords: x.iqns.join(' '), sign: 'hosts', open: goTo('#/hosts') })),
-    ...allSchedules().map(x => ({ title: x.name, detail: 'Schedule', sign: 'schedules', open: goTo(`#/schedules/${encodeURIComponent(x.name)}`) }))]
+      ...subjectAt('repository', repositoryHref(r.name)), actions: () => repositoryActions(s, r) })),
+    ...knownHosts().map(x => ({ title: x.name, detail: 'Host', keywords: x.iqns.join(' '), sign: 'hosts', ...subjectAt('host', '#/hosts') })),
+    ...allSchedules().map(x => ({ title: x.name, detail: 'Schedule', sign: 'schedules',
+      ...subjectAt('schedule', `#/schedules/${encodeURIComponent(x.name)}`), actions: () => scheduleActions(x) }))]
 }
 
 /** @type {(s: Status) => Entry[]} */
@@ -106,27 +128,57 @@ function guests(s) {
 
   return [...disks.values()].map(all => {
     const v = all.find(x => x.belongs_to?.name) ?? all[0]
-    return { title: titleOf(v), detail: v.belongs_to && kindOf(v.belongs_to), sign: 'guest', open: goTo(ownerHref(v)),
+    return { title: titleOf(v), detail: v.belongs_to && kindOf(v.belongs_to), sign: 'guest', ...subjectAt('guest', ownerHref(v)),
       state: () => badge(...stateOf(worstVolume(all))), actions: () => guestActions(all, s) }
   })
 }
 
-/** @type {Record<string, string>} has other words for actions, by the texts of their buttons. */
-const synonyms = { 'Resize…': 'grow extend expand enlarge', 'Copy…': 'clone duplicate' }
+/** @param {string} text  of a control */
+const keywordsOf = text => actionKeywords[text.replace('…', '')] ?? ''
 
 const clusterActions = () => actionsOf({ title: 'Nodes and pools', sign: 'disk', open: goTo('#/nodes'), actions: () => [rebalanceButton()] })
 
+/**
+ * leadingTo makes entries for actions that need a row or a certain state. They only open the page that has them.
+ * @type {(href: string, actions: Record<string, string> | undefined, detail: string) => Entry[]}
+ */
+const leadingTo = (href, actions, detail) => Object.entries(actions ?? {}).filter(([, call]) => may(call)).map(([text]) =>
+  ({ title: `${text}…`, detail, keywords: keywordsOf(text), sign: 'right', open: goTo(href) }))
+
+/** @param {Entry} subject */
+const tabsOf = subject => (tabsOfSubjects[subject.kind ?? ''] ?? []).map(tab => ({ ...tab, href: subject.href + (tab.path ?? '') }))
+
 /** @type {(subject: Entry) => Entry[]} */
-const actionsOf = subject => controlsIn(Object.values(subject.actions?.() ?? {})).map(control =>
-  ({ title: control.textContent ?? '', detail: subject.title, keywords: `${subject.detail ?? ''} ${synonyms[control.textContent ?? ''] ?? ''}`,
-    sign: subject.sign, open: () => control.click() }))
+const actionsOf = subject => [
+  ...controlsIn(Object.values(subject.actions?.() ?? {})).map(control => ({ title: control.textContent ?? '', detail: subject.title,
+    keywords: keywordsOf(control.textContent ?? ''), sign: subject.sign, open: () => control.click() })),
+  ...tabsOf(subject).flatMap(tab => leadingTo(tab.href, tab.actions, subject.title)),
+].map(action => ({ ...action, keywords: `${action.keywords} ${subject.detail ?? ''}` }))
 
 /**
- * volumeActionsNamed answers a query such as "resize", which names no subject, with the first volumes and shares.
- * @type {(all: Entry[], words: string[]) => Entry[]}
+ * examples returns the first subjects of each kind, for a query such as "resize", which names none. The disks of guests
+ * and claims are changed by their owners.
+ * @type {(all: Entry[], most: number) => Entry[]}
  */
-const volumeActionsNamed = (all, words) => all.filter(x => x.isUnowned).slice(0, maxInGroup).flatMap(actionsOf)
-  .filter(action => `${action.title} ${synonyms[action.title] ?? ''}`.toLowerCase().includes(words[0]))
+const examples = (all, most) => [...groupBy(all.filter(x => x.kind !== 'disk'), x => x.kind).values()].flatMap(same => same.slice(0, most))
+
+/**
+ * isMeant tells whether a query has a word for an entry itself, and not only for its subject.
+ * @type {(entry: Entry, words: string[]) => boolean}
+ */
+const isMeant = (entry, words) => needed(words).some(word => `${entry.title} ${keywordsOf(entry.title)}`.toLowerCase().includes(word))
+
+/** @type {(all: Entry[], words: string[]) => Entry[]} */
+const actionsOfExamples = (all, words) => examples(all, maxInGroup).flatMap(actionsOf).filter(action => isMeant(action, words))
+
+/** @type {() => Entry[]} */
+const pageEntries = () => places.filter(place => may(place.call ?? 'GET /v1/status')).map(({ name, href, keywords }) =>
+  ({ title: name, keywords, sign: 'right', open: goTo(href) }))
+
+/** @type {(subjects: Entry[], words: string[]) => Entry[]} */
+const tabEntries = (subjects, words) => subjects.flatMap(subject => tabsOf(subject).flatMap(({ name, href }) =>
+  name ? [{ title: name, detail: subject.title, keywords: keywordsOf(name), sign: 'right', open: goTo(href) }] : []))
+  .filter(tab => isMeant(tab, words))
 
 /** @type {() => Entry[]} */
 const guideEntries = () => [...guides].filter(([name]) => name !== 'warning' && may(callOfGuide(name))).map(([name, guide]) =>
@@ -135,7 +187,10 @@ const guideEntries = () => [...guides].filter(([name]) => name !== 'warning' && 
 /** @type {() => Entry[]} */
 const pageActions = () => places.flatMap(({ name, href, buttons = {} }) =>
   Object.keys(buttons).filter(text => may(buttons[text])).map(text =>
-    ({ title: `${text}…`, detail: name, sign: 'plus', open: () => pressOn(href, `${text}…`) })))
+    ({ title: `${text}…`, detail: name, keywords: keywordsOf(text), sign: 'plus', open: () => pressOn(href, `${text}…`) })))
+
+/** @type {() => Entry[]} */
+const rowActions = () => places.flatMap(({ name, href, actions }) => leadingTo(href, actions, name))
 
 /**
  * pressOn opens a page, and presses a button as soon as it is there.

@@ -14,6 +14,7 @@ import { columns, filters, loadRange, textOf } from './volume_columns.js'
 import { ownerKey, volumeHref } from './volume_owners.js'
 import { together } from './volume_bulk_actions.js'
 import { trash } from './trash.js'
+import { replicasField } from './volume_form.js'
 import { menuColumn } from './volume_list.js'
 import { everybody, ownerFields, ownerFlags } from './share_access.js'
 import { overSubscription } from './room.js'
@@ -49,7 +50,7 @@ function create(s) {
   return form({
     key: 'create-share', button: 'Create share',
     fields: [{ name: 'name', label: 'Name', check: rules.volumeName }, { name: 'size', label: 'Size', type: 'size', check: rules.size, hint: 'Such as 200G' }, room.field,
-      { name: 'replicas', label: 'Replicas', type: 'select', value: '2', options: [['1', '1'], ['2', '2'], ['3', '3']] }, kind.field,
+      replicasField(s), kind.field,
       { name: 'users', label: 'Used by', type: 'select', value: 'hypervisors', options: [['hypervisors', 'Hypervisors, which keep disks there as root'], ['people', 'People, who may all make files there'], ['owner', 'One user or group']] },
       ...ownerFields({ mode: '2775' }, f => f.users === 'owner')],
     send: (/** @type {Values} */ f) => ({ path: '/v1/shares', body: { name: f.name, size: parseSize(f.size), replicas: Number(f.replicas), ...kind.body(f), ...room.body(f),

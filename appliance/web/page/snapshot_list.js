@@ -21,7 +21,7 @@ import { page } from './page_layout.js'
  */
 
 /** @param {Snapshot} s */
-const isLocked = s => !!s.held || !!s.locked_until && Date.parse(s.locked_until) > Date.now()
+export const isLocked = s => !!s.held || !!s.locked_until && Date.parse(s.locked_until) > Date.now()
 
 /**
  * kept says until when a snapshot is kept.

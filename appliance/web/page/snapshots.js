@@ -7,19 +7,23 @@ import { linkButton, press, whenLoaded } from './parts.js'
 import { may } from './roles.js'
 import { sure, typed } from './form.js'
 import { nothing } from './widgets.js'
+import { scriptHosts } from './access.js'
 import { snapshotConnections } from './connections.js'
 import { scriptChooser } from './host_script.js'
 import { addressField, addressFlags, addressesOf } from './source_addresses.js'
 import { cloneName } from './proxmox_names.js'
 import { isActive, isGuest, nameOf, ownerHref, ownerKnows, systemOf, volumeHref } from './volume_owners.js'
 import { guarded, whose } from './owner_guard.js'
-import { kept, snapshotList } from './snapshot_list.js'
-import { periods } from './snapshot_form.js'
+import { isLocked, kept, snapshotList } from './snapshot_list.js'
+import { lockEnd, lockHint, lockWarning, periods } from './snapshot_form.js'
 import { confirmShareRollback, confirmVolumeRollback } from './snapshot_rollback.js'
 import { downloadLink } from './download.js'
 import { filesHref } from './share_files.js'
 import * as rules from './rules.js'
 import { rowActions } from './menu.js'
+
+/** nameInPath names a snapshot in a call. Earlier releases allowed "." and "..", which a browser drops from a path. */
+const nameInPath = s => /^\.\.?$/.test(s.name) ? s.id : s.name
 
 /** snapshots shows the snapshots of a volume or a share, the newest first. */
 export function snapshots(v) {
@@ -35,22 +39,22 @@ const actions = (v, s) => !isActive(v) ? v.share ? '' : press('Clone…', () => 
   v.share ? s.files && [may('GET /v1/volumes/{name}/snapshots/{snapshot}/files') && linkButton('Browse', filesHref({ share: v.name, name: s.name })), !guarded(v) && press('Restore files…', () => files(v, s)),
     press('Clone…', () => clone(v, s)), !guarded(v) && press('Roll back…', () => confirmShareRollback(v, s))]
     : [!guarded(v) && press('Roll back…', () => confirmVolumeRollback(v, s)), press('Clone…', () => clone(v, s)),
-      exportButton(v, s), downloadLink(v.name, s.name)],
-  !(guarded(v) && ownerKnows(v, s)) && [press('Change…', () => keep(v, s)), press('Delete…', () => remove(v, s), true)]]
+      exportButton(v, s), downloadLink(v.name, nameInPath(s))],
+  !(guarded(v) && ownerKnows(v, s)) && [press('Change…', () => keep(v, s)), !isLocked(s) && press('Delete…', () => remove(v, s), true)]]
 
 /** exportButton exports a snapshot to hosts, or shows its export. */
 export const exportButton = (v, s) => s.export ? press('Show export…', () => reading(v, s, s.export)) : press('Export…', () => read(v, s))
 
 /** keep changes how long a snapshot is kept, its lock, and its note. */
 function keep(v, s) {
-  const opened = Date.now(), until = f => new Date(opened + f.lock * 86_400_000).toISOString().replace(/\.\d+/, '')
+  const opened = Date.now(), until = f => lockEnd(opened, f.lock)
   sure(`Change ${s.name}`, `Kept now: ${kept(s)}.`, {
     key: `snapshot-set-${s.id}`, button: 'Save', danger: false, fields: [
       { name: 'expire', label: 'Keep', type: 'select', value: 'same', options: [['same', 'No change'], ['0', 'No expiry'], ...periods] },
-      { name: 'lock', label: 'Lock', type: 'select', value: 'same', options: [['same', 'No change'], ...periods], hint: 'A locked snapshot cannot be deleted, and a lock cannot be lifted.' },
+      { name: 'lock', label: 'Lock', type: 'select', value: 'same', options: [['same', 'No change'], ...periods], hint: lockHint },
       { name: 'note', label: 'Note', optional: true, value: s.note ?? '' }],
-    effects: f => f.lock === 'same' ? [] : ['A lock cannot be made shorter. The snapshot takes its space until then, even if a pool runs full.'],
-    send: f => ({ path: path('volumes', v.name, 'snapshots', s.name),
+    effects: f => f.lock === 'same' ? [] : [lockWarning],
+    send: f => ({ path: path('volumes', v.name, 'snapshots', nameInPath(s)),
       body: { note: f.note, expire_seconds: f.expire === 'same' ? undefined : f.expire * 86400, locked_until: f.lock === 'same' ? undefined : until(f) } }),
     cli: f => `pmsapp snapshot set ${shell(v.name)} ${shell(s.name)}${f.expire === 'same' ? '' : ` --expire ${f.expire === '0' ? 0 : `${f.expire}d`}`}` +
       `${f.lock === 'same' ? '' : ` --lock-until ${until(f)}`} ${f.note ? `--note ${shell(f.note)}` : '--no-note'}`,
@@ -64,7 +68,7 @@ const files = (v, s) => sure(`Restore files of ${s.name}`, [...whose(v), 'What i
     { name: 'to', label: 'Restore to', optional: true, hint: 'A new name, such as projects/plan-of-monday.odt. Without one, the files return to their original locations.' },
     { name: 'delete', label: 'Delete the files that did not exist then', type: 'check', when: f => !f.to },
     typed(v.name, f => !f.to && !f.path)],
-  send: f => ({ path: path('volumes', v.name, 'snapshots', s.name, 'restore'), body: { path: f.path || undefined, to: f.to || undefined, delete: f.delete } }),
+  send: f => ({ path: path('volumes', v.name, 'snapshots', nameInPath(s), 'restore'), body: { path: f.path || undefined, to: f.to || undefined, delete: f.delete } }),
   cli: f => `pmsapp snapshot restore ${shell(v.name)} ${shell(s.name)}${f.path ? ` --path ${shell(f.path)}` : ''}${f.to ? ` --to ${shell(f.to)}` : ''}${f.delete ? ' --delete' : ''}`,
 })
 
@@ -93,7 +97,7 @@ const remove = (v, s) => s.export ? reading(v, s, s.export, `${s.name} is export
     `The state of ${v.name} of ${ago(s.time)} cannot be restored afterwards. The other snapshots stay.`,
     ...s.readers ? [`So do its clones: ${and(s.readers.map(r => r.volume))}. The space that they share becomes free when they are purged or flattened.`] : []], {
     key: `snapshot-delete-${s.id}`, button: 'Delete snapshot',
-    send: () => ({ method: 'DELETE', path: path('volumes', v.name, 'snapshots', s.name) }),
+    send: () => ({ method: 'DELETE', path: path('volumes', v.name, 'snapshots', nameInPath(s)) }),
     cli: () => `pmsapp snapshot delete ${shell(v.name)} ${shell(s.name)}`,
   })
 
@@ -101,7 +105,7 @@ const remove = (v, s) => s.export ? reading(v, s, s.export, `${s.name} is export
 const read = (v, s) => sure(`Export ${s.name}`, 'The hosts of the volume get the snapshot as a read-only disk, until you stop the export here.', {
   key: `snapshot-export-${s.id}`, button: 'Export', danger: false,
   fields: [{ ...addressField(() => []), hint: 'Addresses or networks, one on each line. Without any, those of the volume count.' }],
-  send: f => ({ path: path('volumes', v.name, 'snapshots', s.name, 'export'), body: addressesOf(f.addresses) }),
+  send: f => ({ path: path('volumes', v.name, 'snapshots', nameInPath(s), 'export'), body: addressesOf(f.addresses) }),
   cli: f => `pmsapp snapshot export ${shell(v.name)} ${shell(s.name)}${addressFlags(f.addresses)}`,
   done: lun => reading(v, s, lun),
 })
@@ -109,8 +113,8 @@ const read = (v, s) => sure(`Export ${s.name}`, 'The hosts of the volume get the
 /** reading shows how hosts connect to an exported snapshot, and can stop the export. */
 const reading = (v, s, lun, title = `${s.name} is exported`, says = 'To use it, connect a host as below. Log the hosts out before you stop the export.') => sure(title, [says,
   snapshotConnections(v.name, s.name),
-  isGuest(v.belongs_to) ? 'To read it in Proxmox, use "Clone…" instead, and attach the clone to a guest.' : scriptChooser({ volume: v.name, snapshot: s.name })], {
+  isGuest(v.belongs_to) ? 'To read it in Proxmox, use "Clone…" instead, and attach the clone to a guest.' : scriptChooser({ volume: v.name, snapshot: s.name, hosts: lun.host ? [] : scriptHosts(v) })], {
   key: `snapshot-unexport-${s.id}`, button: 'Stop export',
-  send: () => ({ method: 'DELETE', path: path('volumes', v.name, 'snapshots', s.name, 'export') }),
+  send: () => ({ method: 'DELETE', path: path('volumes', v.name, 'snapshots', nameInPath(s), 'export') }),
   cli: () => `pmsapp snapshot unexport ${shell(v.name)} ${shell(s.name)}`,
 })

@@ -57,11 +57,11 @@ const deleteButton = x => asks({ text: 'Delete', key: `point-delete-${x.name}`, 
  * @type {(x: Point, copies: Volume[], s: Status) => void}
  */
 function testClone(x, copies, s) {
-  const missing = new Set(x.behind?.filter(b => !b.time).map(b => b.volume)), space = overSubscription(undefined)
+  const missing = new Set(x.behind?.filter(b => !b.time).map(b => b.volume)), space = overSubscription()
   const options = copies.filter(v => !missing.has(v.standby_of ?? '')).map(v => [v.name, v.standby_of ?? '']).sort((a, b) => a[1].localeCompare(b[1]))
   sure(`Test clone of ${x.name}`, [`The clone has the content of ${instant(x.time)}. It is an ordinary volume or share, which you can export to a host, and delete afterwards.`,
     'It takes space only for what changes in it, and the copying from the primary goes on.'], {
-    key: `point-clone-${x.name}`, button: 'Create clone', danger: false, more: space.offer,
+    key: `point-clone-${x.name}`, button: 'Create clone', danger: false, more: space.more,
     fields: [{ name: 'source', label: 'Volume', type: 'select', options },
       { name: 'name', label: 'Name of the clone', value: freeName('test', s.volumes.flatMap(v => [v.name, v.standby_of])), check: (/** @type {string} */ name) =>
         rules.volumeName(name) || (copies.some(v => v.standby_of?.toLowerCase() === name.toLowerCase()) ? 'A failover needs this name. Choose another one.' : '') }, space.field],

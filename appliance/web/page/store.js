@@ -175,10 +175,27 @@ function askInRound(path) {
   })
 }
 
+/** roleInterval is how often the page asks whether an admin has changed the user's role, in ms. */
+const roleInterval = 10_000
+let roleAsked = performance.now()
+
+/** followRole makes the controls follow a new role. The status reports a session that has ended. */
+async function followRole() {
+  if (performance.now() - roleAsked < roleInterval) return
+  roleAsked = performance.now()
+
+  const now = await get('/v1/login').catch(() => null)
+  if (!known.who || now?.name !== known.who.name || now.role === known.who.role) return
+
+  known.who = now
+  changed()
+}
+
 /** refresh requests everything that the view shows, now. */
 export async function refresh() {
   clearTimeout(timer)
   clearTimeout(afterChange)
+  followRole()
   await Promise.all([...wanted].filter(path => !(rests.get(path)?.until > performance.now())).map(askInRound))
   try {
     changed()

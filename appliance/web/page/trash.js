@@ -42,7 +42,7 @@ const confirmRestore = (t, overLimit = overSubscription()) => sure(`Restore ${t.
   key: `restore-${t.id}`, button: 'Restore', danger: false,
   fields: [{ name: 'as', label: 'Name', value: t.name, check: rules.volumeName }, overLimit.field],
   send: (/** @type {any} */ f) => ({ path: path('trash', t.id, 'restore'), body: { as: f.as, ...overLimit.body(f) } }),
-  cli: (/** @type {any} */ f) => `pmsapp volume restore ${shell(t.name)}${f.as === t.name ? '' : ` --as ${shell(f.as)}`}${overLimit.flag(f)}`, more: overLimit.offer,
+  cli: (/** @type {any} */ f) => `pmsapp volume restore ${shell(t.name)}${f.as === t.name ? '' : ` --as ${shell(f.as)}`}${overLimit.flag(f)}`, more: overLimit.more,
   done: (/** @type {any} */ v) => v.export_again && notice(`${v.name} is back`, ['It was deleted together with its exports. These commands make them again:',
     ...v.export_again.map((/** @type {string} */ command) => h('div', {}, line(command)))]),
 })

@@ -12,11 +12,22 @@ import { volumeHref } from './volume_owners.js'
 /** @import { Values as AccessValues } from './access.js' */
 
 /**
+ * replicasField offers as many replicas as there are storage nodes with a pool.
+ * @param {Status} s
+ */
+export function replicasField(s) {
+  const most = Math.max(1, s.nodes.filter(n => n.role === 'storage' && n.pools.length).length)
+  const options = [['1', '1: the data is lost with its disk'], ['2', '2: one disk or node may fail'], ['3', '3: two disks or nodes may fail']]
+
+  return { name: 'replicas', label: 'Replicas', type: 'select', value: String(Math.min(2, most)), options: options.slice(0, most) }
+}
+
+/**
  * create is the form for a new volume, which hosts can use at once.
  * @param {Status} s
  */
 export function create(s) {
-  const most = s.nodes.filter(n => n.role === 'storage' && n.pools.length).length, overLimit = overSubscription()
+  const overLimit = overSubscription()
   const name = (/** @type {Values} */ v) => v.name || 'NAME', kind = newClass(s)
   /** @type {(v: Values) => import('../api_types.js').NewVolume} */
   const body = v => ({ name: v.name, size: parseSize(v.size), replicas: Number(v.replicas),
@@ -27,8 +38,7 @@ export function create(s) {
       { name: 'name', label: 'Name', check: rules.volumeName, hint: 'Such as vm-datastore1. It is part of the name of the iSCSI target.' },
       { name: 'size', label: 'Size', type: 'size', check: rules.size, hint: 'Such as 500G. Space in the pools is taken as the volume is filled, and you can enlarge it later.' },
       overLimit.field,
-      { name: 'replicas', label: 'Replicas', type: 'select', value: String(Math.min(2, most)),
-        options: [['1', '1: the data is lost with its disk'], ['2', '2: one disk or node may fail'], ['3', '3: two disks or nodes may fail']].slice(0, Math.max(1, most)) },
+      replicasField(s),
       kind.field,
       { name: 'logical_block', label: 'Sector size', type: 'select', value: '512', hint: 'The logical block size cannot be changed later.',
         options: [['512', '512 bytes: for all hosts'], ['4096', '4096 bytes: not for ESXi and XCP-ng']] },

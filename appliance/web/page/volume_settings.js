@@ -19,7 +19,7 @@ export const resizeButton = v => dialogButton(`Resize ${v.name}`, () => resizeFo
 
 /** @param {Volume} v */
 function resizeForm(v) {
-  const overLimit = overSubscription(v)
+  const overLimit = overSubscription()
   const check = (/** @type {string} */ x) => rules.size(x) || (parseSize(x) <= v.size ? `The size is ${bytes(v.size)} now, and can only become larger.` : '')
   const hint = v.share ? 'Clients see the new size by themselves.' : 'Guests need not be stopped. Rescan the disk on the hosts afterwards.'
 

@@ -32,6 +32,7 @@
 //	history.js           I/O and space over time; charts.js draws a chart, and chart_axes.js scales it
 //	diagram*.js          the diagram of the cluster on the overview
 //	guide.js             renders a guide (a wizard); the guides are in guide_*.js, and their URLs in guide_links.js
+//	guide_links.js       also links the commands in a node's messages to the places that do the same
 //	task_progress.js     reads and shows tasks, for all views, guides and dialogs
 //	guide_repairs.js     shows the repairs, whose steps come from the cluster
 //	restore_mode.js      asks whether a restore of another cluster's backups is a trial
@@ -56,6 +57,13 @@
 //	style.css            colours, spacing and all shared parts; the server appends the other style sheets to it
 //
 // api_types.d.ts is generated from the OpenAPI document. Only tsc reads it, through the JSDoc comments of the modules.
+//
+// The directory pagetest has the unit tests, which `node --test` runs. They load the whole page into a small DOM, and
+// answer its requests from recordings of real clusters. A tour opens each view, dialog and form in each recorded state,
+// and checks the requests against the OpenAPI document. After a change of the API's types, or of what the page asks
+// for, they fail until this has recorded the answers again:
+//
+//	go test ./systemtest/web -run TestRecordAnswers -record
 //
 // No module imports itself indirectly, not even by a deferred import (TestNoImportCycle).
 package web

@@ -64,13 +64,14 @@ func (c costTable) of(j job) time.Duration {
 }
 
 // slowUnitTests returns a pattern for the unit tests that `make test` leaves to the gate. A twentieth of the tests take
-// two thirds of the time. The lints stay, because most commits can break them.
+// two thirds of the time. The lints stay, because most commits can break them, and so do the unit tests of the page,
+// which are one test for Go.
 func slowUnitTests() string {
 	costs, _ := parseCosts(listedCosts) // The function start reports the error.
 
 	var names []string
 	for j := range costs {
-		if j.stage == "short" && j.dir != "internal/lint" {
+		if j.stage == "short" && j.dir != "internal/lint" && j.test != "TestPageLogic" {
 			names = append(names, j.test)
 		}
 	}

@@ -97,6 +97,7 @@ var manual = map[string]string{
 	"systemtest/sim/treesim TestReplay":        "it repeats a seed that has failed",
 	"systemtest/standby TestStandbyFigures":    "it only measures (make bench-standby)",
 	"systemtest/stored TestWriteSite":          "it adds the site of a new release (-release)",
+	"systemtest/web TestRecordAnswers":         "it records answers for the page's unit tests (-record)",
 
 	"systemtest/locality TestOverloadCausesNoFailover": "its verdict depends on the machine (make overload)",
 }

@@ -25,7 +25,8 @@ func excuses() []excused {
 		{"appliance/web/page/events.js", "const names", "it avoids showing a name twice, whatever the words are"},
 		{"appliance/web/page/events.js", "e.text.split", "it joins lines that read alike, whatever the words are"},
 		{"appliance/web/page/manual_links.js", "(citation)", "it shows paths as links, whatever the words are"},
-		{"appliance/web/page/search_entries.js", "words.every", "it looks for what the user has typed"},
+		{"appliance/web/page/guide_links.js", "const commands", "it adds links to commands, whatever the words are"},
+		{"appliance/web/page/search_entries.js", "neededWords.every", "it looks for what the user has typed"},
 		{"internal/catalog/events.go", `"token "`, "old logs must be applied with the same result as before"},
 		{"plugin/proxmox/lib/PmsApp/Client.pm", "at \\S+ line", "it shortens a message of HTTP::Tiny"},
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-func TestTitleSaysThatANodeIsBackBesideWorseNews(t *testing.T) {
+func TestTitleReportsThatANodeIsBackBesideWorseNews(t *testing.T) {
 	const news = "; online again: pve1"
 
 	for events, wantsNews := range map[string]bool{
@@ -36,9 +36,9 @@ func TestTitleSaysThatANodeIsBackBesideWorseNews(t *testing.T) {
 func TestTitleDoesNotCallANodeBackThatIsOfflineAgain(t *testing.T) {
 	items := itemsOf([]string{"-node-away", "+clock"})
 	items[0].Node = "pve1"
-	present := []warning.Warning{{ID: warning.ID{Kind: warning.NodeOffline.Kind, Subject: warning.Subject{Name: "pve1"}}}}
+	absence := warning.ID{Kind: warning.NodeOffline.Kind, Subject: warning.Subject{Name: "pve1"}}
 
-	if got := withReturns("clock", items, present); got != "clock" {
+	if got := withReturns("clock", items, []warning.Warning{{ID: absence}}); got != "clock" {
 		t.Errorf("got the title %q, want it unchanged", got)
 	}
 }

@@ -133,8 +133,8 @@ function guests(s) {
   })
 }
 
-/** @param {string} text  of a control */
-const keywordsOf = text => actionKeywords[text.replace('…', '')] ?? ''
+/** @param {string} label  of a control */
+const keywordsOf = label => actionKeywords[label.replace('…', '')] ?? ''
 
 const clusterActions = () => actionsOf({ title: 'Nodes and pools', sign: 'disk', open: goTo('#/nodes'), actions: () => [rebalanceButton()] })
 

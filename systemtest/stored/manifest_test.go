@@ -29,6 +29,8 @@ type manifest struct {
 	Idle content `json:"idle"`
 	// Purged is the id of a volume that was purged while the last storage node was off.
 	Purged string `json:"purged,omitempty"`
+	// EndedTask is the id of a task that is done.
+	EndedTask string `json:"ended_task,omitempty"`
 
 	Snapshots  []frozen `json:"snapshots"`
 	Backups    []frozen `json:"backups"`

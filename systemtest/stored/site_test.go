@@ -151,7 +151,8 @@ func (s *site) start(nodes ...string) {
 	s.must(err)
 	s.t.Cleanup(client.Close)
 
-	client.Retry, client.Accept = timeout, []api.HarmKind{api.WidensAccess}
+	// A shutdown cuts the hosts off that have just used the site.
+	client.Retry, client.Accept = timeout, []api.HarmKind{api.WidensAccess, api.CutsHost}
 	s.client = client
 }
 

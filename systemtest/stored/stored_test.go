@@ -110,6 +110,7 @@ func (s *site) upgrade() {
 	s.expectVersion(max(s.Version, catalog.Floor))
 	s.expectData("before the upgrade is finished")
 	s.expectPurgeToEnd()
+	s.expectVersion28()
 	s.expectBackups("before")
 	s.writeOverStoredData("before", 0)
 
@@ -205,7 +206,13 @@ func (s *site) restoreCatalog(file string) {
 	node := s.Nodes[0]
 	s.empty(node, "state")
 
-	s.run("init --restore %s --former-cluster-off", file)
+	hasSheet := s.Version >= catalog.SealedSecretsSince
+	if hasSheet {
+		s.run("init --restore %s --sheet %s", file, catalogSheet)
+	} else {
+		s.run("init --restore %s --former-cluster-off", file)
+	}
+
 	s.start(node)
 	s.expectVersion(max(s.Version, catalog.Floor))
 
@@ -221,14 +228,18 @@ func (s *site) restoreCatalog(file string) {
 		s.run("%s", force)
 	}
 
-	// Release 0.7.0 has left the file of writeLast marked, also when it stopped in order. All other files have to be
-	// proved.
-	if s.Version == catalog.UncertainFilesSince {
+	// A kill leaves the file of writeLast marked, and release 0.7.0 did so also when it stopped in order. All other
+	// files have to be proved.
+	if s.Version == catalog.UncertainFilesSince || (s.wasKilled && s.Version > catalog.UncertainFilesSince) {
 		s.run("share accept-files office /projects/plan")
 	}
 
 	s.expectData("after a restore of the catalog")
 	s.expectVolume("idle", s.Idle)
+
+	if hasSheet {
+		s.expectSettings()
+	}
 }
 
 // expectUncertainFilesToBeRefused runs a force of a share whose pool has no copy of its tree.

@@ -55,6 +55,7 @@ func TestWriteSite(t *testing.T) {
 	s.change()
 	s.backUp()
 	s.recordVersion27()
+	s.recordVersion28()
 	s.causeRaftSnapshots()
 	s.leaveStaleReplicas()
 

@@ -15,7 +15,9 @@ func wholeSetup() *catalog.State {
 	nas := ids.ID{1}
 
 	return &catalog.State{
-		Receivers:    map[string]catalog.Receiver{"mail": {URL: "smtp://a.example", To: "anna@a.example, bob@a.example"}},
+		Receivers: map[string]catalog.Receiver{
+			"mail": {URL: "smtp://a.example", To: "anna@a.example, bob@a.example"},
+		},
 		Heartbeat:    catalog.Heartbeat{URL: "https://a.example/secret"},
 		Repositories: map[ids.ID]catalog.Repository{nas: {Name: "nas"}, {2}: {Name: "usb"}},
 		Schedules:    map[ids.ID]catalog.Schedule{{}: {Name: "nightly", BackupTo: nas}},

@@ -98,11 +98,11 @@ func fillPoolAndDelete(s *site) placeholders {
 
 func fillMostOfPool(s *site) placeholders {
 	s.await("the space of the purged volume", func(status api.Status) bool {
-		return status.Nodes[0].Pools[0].Free > 24*mib
+		return status.Nodes[0].Pools[0].Free > 16*mib
 	})
 
-	s.createDisk("new", 14)
-	s.Must(s.write("new", 'a', 14))
+	s.createDisk("new", 8)
+	s.Must(s.write("new", 'a', 8))
 
 	return placeholders{"PATH": testsite.LoopDevice(s.T, 4*smallPool).Path}
 }

@@ -67,6 +67,11 @@ func (e *env) rollBack(g api.RollbackRequest, restore restorer) error {
 	if err != nil {
 		return err
 	}
+
+	if out.Files != nil {
+		e.hasWaited = true // A small restore has ended with the first answer.
+	}
+
 	if err := e.show(out, func(w io.Writer) {
 		switch {
 		case out.Files != nil:

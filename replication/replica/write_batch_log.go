@@ -75,6 +75,11 @@ func (r *replica) gainsBesideLog(x *writeBatch) bool {
 	}
 
 	file, hasBatches := r.data.(vfs.BatchFile)
+	if !hasBatches || !file.SupportsBatch() {
+		return false
+	}
 
-	return hasBatches && file.SupportsBatch() && !r.snapshots.maintainer.pool.window.IsSlow() && !r.isMoving()
+	p := r.snapshots.maintainer.pool
+
+	return !p.aioQueues.IsExhausted.Load() && !p.window.IsSlow() && !r.isMoving()
 }

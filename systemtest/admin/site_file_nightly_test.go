@@ -54,6 +54,15 @@ func TestFileUndoesNoRemovalUnasked(t *testing.T) {
 		s.expect(0, "", "apply", file, "--accept", "widens-access,cuts-host,reduces-protection")
 	}
 
+	t.Log("the former place of a repository is not even tried")
+	s.Must(os.Rename(s.expand("$DIR/nas"), s.expand("$DIR/moved")))
+	s.Run(s.expand("repository set nas --address $DIR/moved --yes"))
+	s.expect(3, "which was removed", "diff", file)
+	s.expect(1, "on node1 of the repository nas, which was removed", "apply", file, "--accept", "unsafe-place")
+
+	s.Must(os.Rename(s.expand("$DIR/moved"), s.expand("$DIR/nas")))
+	s.expect(0, "", "apply", file, "--accept", "widens-access,unsafe-place,reduces-protection")
+
 	t.Log("a removed repository is not even tried")
 	s.Run("repository remove nas --yes")
 	const nas = "repositories: {nas: {address: $DIR/nas, node: node1}}"

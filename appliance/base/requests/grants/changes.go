@@ -33,7 +33,10 @@ func lacking(has, lacks map[owner]access) (all []grant) {
 
 // Revoked returns the command that remembers the access which a change removes, if it removes any.
 func Revoked(before, after *catalog.State) (record catalog.RecordRevocations, isAny bool) {
-	lost := lacking(accessOf(before), accessOf(after))
+	had := accessOf(before)
+	addConfiguredAddress(had, before, after)
+
+	lost := lacking(had, accessOf(after))
 
 	for _, g := range lost {
 		if list := g.listIn(&record.Revocations); len(*list) < catalog.MaxRevocations {

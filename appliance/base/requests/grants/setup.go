@@ -46,7 +46,7 @@ func addSetup(all map[owner]access, st *catalog.State) {
 	}
 
 	for _, r := range st.Repositories {
-		all[owner{kind: repository, name: r.Name}] = access{}
+		all[owner{kind: repository, name: r.Name}] = access{rights: locationRights(r)}
 	}
 
 	for _, x := range st.Schedules {
@@ -70,5 +70,24 @@ func addSetup(all map[owner]access, st *catalog.State) {
 
 	for _, home := range st.Homes {
 		all[owner{kind: ownAddress, name: home.Address.String()}] = access{}
+	}
+}
+
+// locationRights returns the right that says where a repository is. A directory is another one on each node, whereas a
+// server is the same, whichever node connects to it.
+func locationRights(r catalog.Repository) []right {
+	if strings.HasPrefix(r.Address, "/") {
+		return rightsOf(destinationRight, r.Address+" on "+r.Node)
+	}
+
+	return hashedRights(urlRight, r.Address)
+}
+
+// addConfiguredAddress adds the virtual address of the configuration files, if a change replaces it. A site's file has
+// that address, but the catalog first sees it as the former one.
+func addConfiguredAddress(all map[owner]access, before, after *catalog.State) {
+	former := after.Overrides.Virtual.Former
+	if !before.Overrides.Virtual.IsSet() && former.IsValid() {
+		all[owner{kind: ownAddress, name: former.String()}] = access{}
 	}
 }

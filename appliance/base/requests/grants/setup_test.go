@@ -77,3 +77,34 @@ func TestReturnOfARemovedPartOfTheSetupIsAHarm(t *testing.T) {
 		}
 	}
 }
+
+func TestReturnOfTheConfiguredVirtualAddressIsAHarm(t *testing.T) {
+	const configured, second, third = "192.0.2.1", "192.0.2.2", "192.0.2.3"
+
+	at := func(address, former string) *catalog.State {
+		var st catalog.State
+		st.Overrides.Virtual.Portal = netip.MustParseAddrPort(address + ":3260")
+		st.Overrides.Virtual.Former, _ = netip.ParseAddr(former) // It is empty after a finished change.
+
+		return &st
+	}
+
+	if _, isAny := Revoked(&catalog.State{}, at(configured, "")); isAny {
+		t.Error("expected that a first address, or one that stays the same, revokes nothing")
+	}
+
+	unfinished, finished := at(second, configured), at(second, "")
+	record, _ := Revoked(&catalog.State{}, unfinished)
+	unfinished.Revocations, finished.Revocations = record.Revocations, record.Revocations
+
+	want := []string{"the file brings back the address " + configured + ", which was removed"}
+	for when, st := range map[string]*catalog.State{"before": unfinished, "after": finished} {
+		if got := textsOf(api.WidensAccess, st, at(configured, second)); !slices.Equal(got, want) {
+			t.Errorf("expected %q %s the end of the change, got %q", want, when, got)
+		}
+	}
+
+	if got := HarmsOfFileStep(finished, at(third, second)); len(got) > 0 {
+		t.Errorf("expected no harm in an address that the cluster never had, got %v", got)
+	}
+}

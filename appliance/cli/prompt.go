@@ -42,8 +42,7 @@ func (e *env) promptTerminal() *os.File {
 func (e *env) askSecrets(t *os.File, what string, n int, fresh bool) ([]string, error) {
 	var all []string
 	for i := range n {
-		prompt := strings.TrimPrefix(what, "the ")
-		prompt = strings.ToUpper(prompt[:1]) + prompt[1:]
+		prompt := promptFor(what)
 		if n > 1 {
 			prompt = fmt.Sprintf("%s, %d of %d", prompt, i+1, n)
 		}
@@ -72,9 +71,17 @@ func (e *env) askSecrets(t *os.File, what string, n int, fresh bool) ([]string, 
 	return all, nil
 }
 
-// askHidden reads a line with the terminal's echo turned off. If the command is interrupted, askHidden restores the
-// echo before it returns.
+// promptFor turns a name such as "the password" into the beginning of a prompt.
+func promptFor(what string) string { return humanize.Capital(strings.TrimPrefix(what, "the ")) }
+
+// askHidden reads a line with the terminal's echo turned off.
 func (e *env) askHidden(t *os.File, prompt string) (string, error) {
+	return e.askHiddenWith(t, prompt, term.ReadPassword)
+}
+
+// askHiddenWith prompts, and calls a function that reads with the echo turned off. If the command is interrupted,
+// askHiddenWith restores the echo before it returns.
+func (e *env) askHiddenWith(t *os.File, prompt string, read func(fd int) ([]byte, error)) (string, error) {
 	fd := int(t.Fd())
 	before, err := term.GetState(fd)
 	if err != nil {
@@ -88,7 +95,7 @@ func (e *env) askHidden(t *os.File, prompt string) (string, error) {
 	fmt.Fprint(e.Err, prompt)
 	defer fmt.Fprintln(e.Err)
 	go func() { // ends when a line has been typed, or with the process
-		text, err := term.ReadPassword(fd)
+		text, err := read(fd)
 		end <- typed{text, err}
 	}()
 	select {

@@ -91,11 +91,7 @@ func savedText(e *env, what, file string, n int) (text, from string, err error) 
 // returns all lines, so that the first part of a wrapped token is not taken for the whole.
 func readToken(e *env, what, file string) (string, error) {
 	if t := e.terminal(); t != nil && file == "" {
-		typed, err := e.askSecrets(t, what, 1, false)
-		if err != nil {
-			return "", err
-		}
-		return typed[0], nil
+		return e.askToken(t, what)
 	}
 	text, from, err := savedText(e, what, file, 1)
 	if text = strings.TrimSpace(text); err == nil && text == "" {

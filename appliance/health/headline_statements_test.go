@@ -65,3 +65,16 @@ func TestStuckResyncKnowsThatTheDiskIsBeingReplaced(t *testing.T) {
 		t.Errorf("expected the advice to wait for the replacement, got %v", got)
 	}
 }
+
+func TestNodeThatIsAliveIsNotCalledOffline(t *testing.T) {
+	for want, s := range map[string]*scene{
+		"Node b does not answer.": mirrored("a b w").node("b", func(n *Node) { n.IsSilent = true }),
+		"Node b is offline.":      mirrored("a b w").are("b", Dead),
+	} {
+		f := s.facts()
+
+		if h := f.Judge(Warnings(f)); !strings.HasPrefix(h.Text, want) {
+			t.Errorf("expected a headline that begins with %q, got %q", want, h.Text)
+		}
+	}
+}

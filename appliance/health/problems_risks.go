@@ -24,8 +24,7 @@ func (f Facts) risks() (all []warning.Warning) {
 	}
 	for _, n := range f.Nodes {
 		if (n.State == Suspect || (n.State == Alive && n.IsSilent)) && !f.State.InMaintenanceWindow(n.ID) {
-			absence := warning.Absence{UnreachableAt: n.UnreachableAt}
-			all = append(all, warning.NodeOffline.About(warning.Node(n.Name), absence))
+			all = append(all, silenceOf(n))
 		}
 	}
 	advise := f.advisor()
@@ -61,6 +60,18 @@ func (f Facts) risks() (all []warning.Warning) {
 		all[i].Text = f.subjectName(w.Subject) + " " + w.Brief.Summary
 	}
 	return all
+}
+
+// silenceOf returns the risk of a node that is not dead, but does not answer. One that gossip still hears is not called
+// offline: it may just be starting, and the leader reuses the result of its query for a moment.
+func silenceOf(n Node) warning.Warning {
+	w := warning.NodeOffline.About(warning.Node(n.Name), warning.Absence{UnreachableAt: n.UnreachableAt})
+	if n.State == Alive && n.UnreachableAt == "" {
+		w.Brief = warning.NewBrief("does not answer", "If this lasts, check that it runs, and read its log.",
+			"journalctl -u pmsapp -e")
+	}
+
+	return w
 }
 
 // unknownPools returns a problem if a running node has not reported the state of its pools, and otherwise nil. Without

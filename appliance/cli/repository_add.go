@@ -99,8 +99,8 @@ func (repositoryAddCmd) Help() string {
 		"Instead of two lines, --key-file also takes the CSV file, the JSON or the credentials file of AWS.\n\n" +
 		"While a --removable disk is unplugged, its backups are not checked, and the pools keep the snapshot of its " +
 		"last backup.\n\n" +
-		"A new cluster that adds an existing repository uses the default of 30 days, and not the former period. That " +
-		"cluster locks nothing if its access key is not allowed to read locks.\n\n" +
+		"A new cluster that adds an existing repository locks objects for 30 days by default, and not for the " +
+		"former --lock-days. That cluster locks nothing if its access key is not allowed to read locks.\n\n" +
 		"Some S3 servers, such as MinIO, let clients choose timestamps. On such a server, an intruder with the " +
 		"access key can hide backups from the program kopia, despite object lock. An intruder who also has the " +
 		"passphrase can hide them from --as-of, too."

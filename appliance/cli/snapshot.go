@@ -75,8 +75,9 @@ func (snapshotCreateCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (snapshotCreateCmd) Help() string {
-	return "A full pool deletes the snapshots of schedules, and those made with --scheduled. The newest snapshots, " +
-		"and those of other volumes, stay if together they take less than 5 % of the pool.\n\n" +
+	return "A full pool deletes the snapshots of schedules, and those made with --scheduled. It begins with the " +
+		"volume whose snapshots take the most space. The newest snapshots, and those of other volumes, stay if " +
+		"together they take less than 5 % of the pool.\n\n" +
 		"A snapshot also stays while it is being exported, cloned or backed up. The warning unusual-rewrite holds " +
 		"the last ones from before the rewrite, except those made with --expire."
 }

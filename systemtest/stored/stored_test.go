@@ -33,7 +33,8 @@ func TestEachReleaseHasASmallSite(t *testing.T) {
 	// A release is the commit that keeps its site, so the commit that wrote the site is an earlier one.
 	writers := map[string]string{"2b2ebf92d": "360d62fe2"}
 	for _, commit := range []string{"0e05fcd", "37d5d36", "306bf150", "b589b9b2", "22e7b199", "49c2e51c6",
-		"8c7ed1bd0", "6a890dee2", "afe6a038b", "360d62fe2", cmp.Or(writers[release.Newest], release.Newest)} {
+		"8c7ed1bd0", "6a890dee2", "afe6a038b", "360d62fe2", "95ccf8e53",
+		cmp.Or(writers[release.Newest], release.Newest)} {
 		found, err := filepath.Glob("testdata/v??-" + commit + "*" + archiveSuffix)
 		if err != nil || len(found) == 0 {
 			t.Errorf("expected a site of release %s in testdata, got only %q", commit, paths)

@@ -87,7 +87,8 @@ var (
 	packageDir = regexp.MustCompile(` \./([\w/.]+)`)
 )
 
-// TestCommandsOfTheManual: each `go test` in the manual names a folder with tests, and its -run matches one of them.
+// TestCommandsOfTheManual: each `go test` in the manual, or in the description of a suite, names a folder with tests,
+// and its -run matches one of them.
 func TestCommandsOfTheManual(t *testing.T) {
 	packages, err := repository()
 	if err != nil {
@@ -95,8 +96,9 @@ func TestCommandsOfTheManual(t *testing.T) {
 	}
 	pages, _ := filepath.Glob("../../docs/*.md")
 	forDevelopers, _ := filepath.Glob("../../docs/dev/*.md")
+	suites, _ := filepath.Glob("../*/doc.go")
 	checked := 0
-	for _, page := range append(pages, forDevelopers...) {
+	for _, page := range slices.Concat(pages, forDevelopers, suites) {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
@@ -111,7 +113,7 @@ func TestCommandsOfTheManual(t *testing.T) {
 				if checked++; !slices.ContainsFunc(packages, func(p pkg) bool {
 					return within(p.dir, dir[1]) && len(s.testsOf(p)) > 0
 				}) {
-					t.Errorf("%s: %s runs no test in %s", filepath.Base(page), command, dir[1])
+					t.Errorf("%s: %s runs no test in %s", page, command, dir[1])
 				}
 			}
 		}

@@ -149,9 +149,9 @@ func (g chowner) chownPool(path string) error {
 	}
 	ours, others := []string{}, false
 	for _, e := range entries {
-		switch e.Name() {
-		case superblock, superblock + ".new", superblock + ".copy", "epochs", "epochs.copy",
-			"bounds", "bounds.new", "metadata", "replicas": // docs/dev/FORMATS.md
+		switch strings.TrimSuffix(e.Name(), ".new") {
+		case superblock, superblock + ".copy", "epochs", "epochs.copy", "bounds", "proof", "metadata",
+			"replicas": // docs/dev/FORMATS.md
 			ours = append(ours, e.Name())
 		case "lost+found":
 		default:

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -200,5 +201,36 @@ func TestReinstalled(t *testing.T) {
 	}
 	if !strings.Contains(output.String(), "run chown -R 64321: "+dir+"/taken\n") {
 		t.Error(output)
+	}
+}
+
+func TestEachDocumentedEntryOfAPoolGetsTheNewOwner(t *testing.T) {
+	formats, err := os.ReadFile("../../../docs/dev/FORMATS.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	entries := map[string]int{}
+	for _, match := range regexp.MustCompile(`(?m)^    <pool>/([^/ ]+)`).FindAllSubmatch(formats, -1) {
+		entries[string(match[1])] = 0
+		entries[string(match[1])+".new"] = 0
+	}
+
+	if _, ok := entries[superblock]; !ok {
+		t.Fatalf("expected FORMATS to list the files of a pool, got %v", entries)
+	}
+
+	pool := t.TempDir()
+	createFiles(t, pool, entries)
+
+	err = testChowner().chownPool(pool)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for name := range entries {
+		if got := ownerOf(t, filepath.Join(pool, name)); got != testUID {
+			t.Errorf("expected %s to belong to the user %d, got %d", name, testUID, got)
+		}
 	}
 }

@@ -236,5 +236,5 @@ func mutexesOf(a *ssa.FieldAddr) (own mutexes) {
 
 func isMutex(v *types.Var) bool {
 	named, ok := v.Type().(*types.Named)
-	return ok && slices.Contains([]string{"Mutex", "RWMutex", "chanMutex"}, named.Obj().Name())
+	return ok && slices.Contains([]string{"Mutex", "RWMutex", "chanMutex", "ioMutex"}, named.Obj().Name())
 }

@@ -41,8 +41,8 @@ var fileWork = []struct {
 		imageWrites), imageWrites},
 }
 
-// fileServer is a side of the comparison.
-type fileServer struct {
+// comparedServer is a side of the comparison.
+type comparedServer struct {
 	mount string
 	disks benchload.ConsumerDisks // those of one machine
 	// seconds and flushes have a figure for each round of each work.
@@ -81,9 +81,9 @@ func TestFileWork(t *testing.T) {
 		c.Must(disks.SlowDown(*flushTime))
 	}
 
-	ours := newFileServer("/mnt/s", benchload.ConsumerDisks{pools[leader], states[leader]})
-	theirs := newFileServer("/mnt/nfsd", nfsdDisk)
-	servers := []*fileServer{ours, theirs}
+	ours := newComparedServer("/mnt/s", benchload.ConsumerDisks{pools[leader], states[leader]})
+	theirs := newComparedServer("/mnt/nfsd", nfsdDisk)
+	servers := []*comparedServer{ours, theirs}
 
 	for round := range *fileRounds {
 		for _, s := range servers {
@@ -190,13 +190,13 @@ git add .
 git -c user.name=bench -c user.email=bench@example.com commit --quiet --message source`)
 }
 
-func newFileServer(mount string, disks benchload.ConsumerDisks) *fileServer {
-	return &fileServer{mount: mount, disks: disks, seconds: make([][]float64, len(fileWork)),
+func newComparedServer(mount string, disks benchload.ConsumerDisks) *comparedServer {
+	return &comparedServer{mount: mount, disks: disks, seconds: make([][]float64, len(fileWork)),
 		flushes: make([][]float64, len(fileWork))}
 }
 
 // measure has the client do one work in the directory of a round.
-func (s *fileServer) measure(client *machine, work, round int) {
+func (s *comparedServer) measure(client *machine, work, round int) {
 	before, began := s.countFlushes(client.t), time.Now()
 	client.run(time.Minute, "cd %s/%d && %s", s.mount, round, fileWork[work].command)
 
@@ -210,7 +210,7 @@ func (s *fileServer) measure(client *machine, work, round int) {
 	s.flushes[work] = append(s.flushes[work], float64(flushes)/float64(fileWork[work].items))
 }
 
-func (s *fileServer) countFlushes(t *testing.T) (sum int) {
+func (s *comparedServer) countFlushes(t *testing.T) (sum int) {
 	for _, disk := range s.disks {
 		counts, err := disk.Counts()
 		if err != nil {

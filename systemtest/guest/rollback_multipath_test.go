@@ -44,12 +44,11 @@ func newMultipathHost(t *testing.T, img image) multipathHost {
 	return h
 }
 
+// device finds the link and resolves it in one step, because udev removes it for a moment while paths are added.
 func (h multipathHost) device() string {
-	const pattern = "/dev/disk/by-id/dm-uuid-mpath-*"
+	h.wait("the multipath device", time.Minute, "readlink -e /dev/disk/by-id/dm-uuid-mpath-* >/tmp/device")
 
-	h.wait("the multipath device", time.Minute, "test -b "+pattern)
-
-	return strings.TrimSpace(h.run(time.Minute, "readlink -f %s", pattern))
+	return strings.TrimSpace(h.run(time.Minute, "cat /tmp/device"))
 }
 
 // removeDiskAndRollBack takes the steps of the manual.

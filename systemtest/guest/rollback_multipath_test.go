@@ -53,7 +53,11 @@ func (h multipathHost) device() string {
 
 // removeDiskAndRollBack takes the steps of the manual.
 func (h multipathHost) removeDiskAndRollBack() {
-	h.run(time.Minute, "umount /mnt && multipath -f $(multipath -l -v1) && iscsiadm -m node -u")
+	h.run(time.Minute, "umount /mnt")
+	// udev holds the map open while it examines a path that has just returned.
+	h.wait("the removal of the map", time.Minute, "multipath -f $(multipath -l -v1)")
+	h.run(time.Minute, "iscsiadm -m node -u")
+
 	h.c.Insist("snapshot rollback vm monday --yes")
 }
 

@@ -295,7 +295,8 @@ func (c *Cluster) loseBusyWrites() error {
 	for _, n := range c.nodes {
 		n.stop(true)
 	}
-	if p.replicas[v.ID].durable > was.seq { // the other members know the same, so it has to leave the set
+	// If the other members or the catalog know of a later write, the member has to leave the set.
+	if p.replicas[v.ID].durable > was.seq || v.ProgressMark > uint64(was.seq) {
 		c.revertedMembers[replicaKey{p.id, 0}] = c.w.Now()
 	} else {
 		c.stats[statBusy]++

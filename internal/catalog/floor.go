@@ -8,7 +8,7 @@ const Floor = 26
 
 // OldestProgram is the newest catalog version of the oldest program that may run beside this one, which is that of the
 // previous release.
-const OldestProgram = 27
+const OldestProgram = 28
 
 // IsAtFloor tells whether the catalog has at least the version Floor.
 func (s *State) IsAtFloor() bool { return s.Upgraded >= Floor }

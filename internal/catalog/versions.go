@@ -8,7 +8,7 @@ package catalog
 
 // Version is the newest catalog version that this program supports. A new format gets this version. If a program with
 // this version may be in use already, raise the version first.
-const Version = 28
+const Version = 29
 
 // BaseVersion is the version of the commands and of all other formats that a cluster writes until an admin finishes an
 // upgrade.
@@ -410,4 +410,10 @@ const (
 	ProgressMarksSince = 28
 	// LateContactSince adds AwaitContact, HoldServedVolumes and Invitation.AwaitsContact.
 	LateContactSince = 28
+)
+
+// Version 29 (release 0.9.0) lets pools size themselves, and stops a replaced site whenever its standby calls.
+const (
+	// AutomaticSizesSince adds the automatic size of a pool that shares its space.
+	AutomaticSizesSince = 29
 )

@@ -10,7 +10,7 @@ import (
 )
 
 // Release is the version in CHANGELOG.md to which this program belongs. With "-dev" it is not released yet.
-const Release = "0.8.0"
+const Release = "0.9.0-dev"
 
 // Short returns the release and, if it is known, the commit of the source code: "0.4.0-dev+0e05fcd1b2c3".
 func Short() string {

@@ -5,8 +5,8 @@
 // The old programs are built once, and cached in ~/.cache/pmsapp/releases.
 package release
 
-// Newest is the commit of the newest release, 0.7.0. Its catalog has version 27.
-const Newest = "2b2ebf92d"
+// Newest is the commit of the newest release, 0.8.0. Its catalog has version 28.
+const Newest = "c21df390d"
 
 // BelowFloor is the commit of release 0.3.0, which does not know catalog.Floor. It is the first one with a standby.
 const BelowFloor = "49c2e51c6"

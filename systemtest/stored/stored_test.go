@@ -31,7 +31,7 @@ func archives(t *testing.T) []string {
 func TestEachReleaseHasASmallSite(t *testing.T) {
 	paths := archives(t)
 	// A release is the commit that keeps its site, so the commit that wrote the site is an earlier one.
-	writers := map[string]string{"2b2ebf92d": "360d62fe2"}
+	writers := map[string]string{"c21df390d": "95ccf8e53"}
 	for _, commit := range []string{"0e05fcd", "37d5d36", "306bf150", "b589b9b2", "22e7b199", "49c2e51c6",
 		"8c7ed1bd0", "6a890dee2", "afe6a038b", "360d62fe2", "95ccf8e53",
 		cmp.Or(writers[release.Newest], release.Newest)} {

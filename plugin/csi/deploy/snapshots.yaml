@@ -118,7 +118,7 @@ spec:
           tolerationSeconds: 30
       containers:
         - name: driver
-          image: localhost/pmsapp-csi:0.8.0
+          image: localhost/pmsapp-csi:0.9.0
           args: [csi, controller, --socket=unix:///csi/csi.sock]
           env:
             - name: PMSAPP_API

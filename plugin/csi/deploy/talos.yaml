@@ -28,7 +28,7 @@ spec:
         - operator: Exists
       containers:
         - name: driver
-          image: pmsapp-csi-talos:0.8.0
+          image: pmsapp-csi-talos:0.9.0
           args:
             - csi
             - node

@@ -1,14 +1,12 @@
 package appliance
 
 import (
-	"context"
 	"net/netip"
 
 	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/network/links"
 	"github.com/pmsapp/pmsapp/appliance/network/linkwatch"
-	"github.com/pmsapp/pmsapp/cluster"
 )
 
 // newLinkWatch connects package linkwatch with the node.
@@ -21,13 +19,9 @@ func (n *node) newLinkWatch() *linkwatch.Watch {
 		Cache: n.catalogCache, Electable: n.mayLead, Log: n.log,
 		Cables:         func() []netip.Prefix { return n.listenState.get().address.Cables() },
 		ClusterListens: func(a netip.AddrPort) bool { return config.Covers(n.cfg.Address.Cluster, a.String()) },
-		Evacuate: func(ctx context.Context) error {
-			ctx, cancel := context.WithTimeout(ctx, evacuateTimeout)
-			defer cancel()
-			_, err := cluster.CallLeader(ctx, n.cluster, leavingMethod, struct{}{})
-			return err
-		},
 		Changed: func(was, is links.View) {
+			n.evacuation.Wake()
+
 			names := admin.NodeNamesIn(n.cluster.State(), n.CachedNodes)
 			for _, e := range admin.LinkEvents(names, n.cluster.Self(), was, is) {
 				n.events.Add(e)

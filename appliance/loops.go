@@ -33,6 +33,7 @@ func (n *node) loops() []base.Loop {
 	}
 	if !n.id.witness {
 		all = append(all, n.vipClients.Loops(n.cluster, n.virtual, n.log)...)
+		all = append(all, n.evacuationLoop())
 	}
 	return all
 }

@@ -83,8 +83,9 @@ type node struct {
 	clusterTime  *clustertime.Time
 
 	// The volumes that the leader has delegated to it:
-	server    *delegation.Server // runs the mirrors of these volumes
-	delegated *serving.Delegated
+	server     *delegation.Server // runs the mirrors of these volumes
+	delegated  *serving.Delegated
+	evacuation *serving.Evacuation // hands them back while this node cannot admit their hosts
 
 	// What it does as the leader:
 	lead       *leadership

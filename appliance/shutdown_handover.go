@@ -41,30 +41,6 @@ func (n *node) handOver(ctx context.Context, cause error) {
 	}
 }
 
-// evacuateTimeout is how long evacuateVolumes waits for the leader.
-const evacuateTimeout = 3 * time.Second
-
-// evacuateVolumes makes the leader take back the volumes that it has delegated to this node. If that fails, or takes
-// too long, it drains the mirrors of these volumes instead, which makes all their data durable.
-func (n *node) evacuateVolumes(ctx context.Context, cause error) {
-	if cause != nil || len(n.server.Mirrors()) == 0 || n.isClusterShutdown() {
-		return
-	}
-	n.shutdown.waitingFor("the leader to take back the volumes that this node serves")
-	ctx, cancel := context.WithTimeout(ctx, evacuateTimeout)
-	defer cancel()
-	if _, err := cluster.CallLeader(ctx, n.cluster, leavingMethod, struct{}{}); err != nil {
-		n.log.Info("the leader has not taken back the volumes that this node serves", "err", err)
-		serving.Drain(context.Background(), n.log, n.localMirrors())
-	}
-}
-
-// handleLeaving takes back all volumes that this leader has delegated to another node, because that node is about to
-// stop.
-func (n *node) handleLeaving(ctx context.Context, from ids.Node, _ struct{}) (struct{}, error) {
-	return struct{}{}, n.controller.EvacuateServer(ctx, from)
-}
-
 // isClusterShutdown reports whether the node stops because the whole cluster is shut down. Then the leader has closed
 // all volumes.
 func (n *node) isClusterShutdown() bool {

@@ -164,6 +164,7 @@ func hasLargePoolMaps(open []replica.PoolInfo) bool {
 // openCluster makes the node take part in its cluster. From then on other nodes can call this one, and it can change
 // the catalog. So the cluster is closed only after everything that uses it.
 func (n *node) openCluster(ctx context.Context) (err error) {
+	n.evacuation = serving.NewEvacuation()
 	n.links, n.lead = n.newLinkWatch(), newLeadership(n)
 	t, router := n.cfg.Timeouts.Cluster, n.links.Router
 	n.sockets.routedSessions = router.Replicas()
@@ -277,9 +278,14 @@ func (n *node) targetsAreCertain() bool {
 }
 
 // targetsAreCurrent reports whether the iSCSI targets reflect every catalog command that was committed before the call.
-// It waits a few seconds for them to catch up.
+// It waits a few seconds for them to catch up. If they do not, the node hands its volumes back.
 func (n *node) targetsAreCurrent() (isCurrent, hasLeader bool) {
-	return n.views.ConfirmCurrent(context.Background())
+	isCurrent, hasLeader = n.views.ConfirmCurrent(context.Background())
+	if hasLeader && !isCurrent {
+		n.evacuation.NoteLag()
+	}
+
+	return isCurrent, hasLeader
 }
 
 func (n *node) isCatalogCurrent(ctx context.Context) bool { return n.views.IsCurrent(ctx) }

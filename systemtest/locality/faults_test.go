@@ -1,6 +1,8 @@
 package locality
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,7 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/systemtest/rig/lan"
 	"github.com/pmsapp/pmsapp/systemtest/rig/loop"
 	"github.com/pmsapp/pmsapp/systemtest/rig/powerdisk"
@@ -57,6 +61,8 @@ var kinds = append([]kind{
 	{"state-stale", "The disk of `state` dies or hangs.", secondHost, (*trial).stateOnDisk, (*trial).moveUnnoticed},
 	{"state-stale-shared", "The disk of `state` dies or hangs.", secondHost, (*trial).stateOnDisk,
 		(*trial).moveOneOfTwoUnnoticed},
+	{"state-full", "The disk of `state` dies or hangs.", secondHost, (*trial).stateOnDisk, (*trial).fillState},
+	{"state-crawls", "The disk of `state` dies or hangs.", secondHost, (*trial).stateOnDisk, (*trial).slowJournal},
 	{"journal-stuck", "The disk of `state` dies or hangs.", eachWitnessedNode, (*trial).stateOnDisk,
 		(*trial).stickJournal},
 
@@ -322,14 +328,8 @@ func (x *trial) moveOneOfTwoUnnoticed() (repair func()) {
 // stickJournal makes the next write to a node's journal hang, while its disk completes all others. If that node leads,
 // a change of the catalog stands for the shares, which wait for such changes.
 func (x *trial) stickJournal() (repair func()) {
-	path := filepath.Join(x.disk.Mount, "state", "journal")
-	file, err := os.Stat(path)
-	x.Must(err)
-	ranges, err := powerdisk.FileRanges(path, 0, file.Size())
-	x.Must(err)
-
 	x.keepDiskWriting()
-	x.hangUntilRepair(powerdisk.Fault{Op: powerdisk.Write, Ranges: ranges, Count: -1, Hang: true})
+	x.hangUntilRepair(x.journalHang())
 
 	began := time.Now()
 	x.Insist("volume set late1 --label note=changed")
@@ -338,6 +338,67 @@ func (x *trial) stickJournal() (repair func()) {
 	}
 
 	return nil
+}
+
+// journalHang returns the fault that holds the writes to the node's journal.
+func (x *trial) journalHang() powerdisk.Fault {
+	path := filepath.Join(x.disk.Mount, "state", "journal")
+	file, err := os.Stat(path)
+	x.Must(err)
+	ranges, err := powerdisk.FileRanges(path, 0, file.Size())
+	x.Must(err)
+
+	return powerdisk.Fault{Op: powerdisk.Write, Ranges: ranges, Count: -1, Hang: true}
+}
+
+// slowJournal makes each write to node2's journal take so long that logins give up, but not so long that the node
+// exits. The catalog changes all the time.
+func (x *trial) slowJournal() (repair func()) {
+	const writeTime = 10 * time.Second
+
+	hang := x.journalHang()
+	x.keepDiskWriting()
+
+	ctx, cancel := context.WithCancel(x.Ctx)
+	var slowing sync.WaitGroup
+	repair = func() {
+		cancel()
+		slowing.Wait()
+	}
+	x.T.Cleanup(repair)
+
+	client := x.clientOf(0)
+	slowing.Go(func() {
+		for ctx.Err() == nil {
+			held := x.disk.Fail(hang)
+			_, changed := client.SetLabels(ctx, "late2", api.SetLabels{Note: new(time.Now().String())})
+			await.Sleep(ctx, writeTime)
+
+			if err := errors.Join(held, x.disk.Fail()); err != nil {
+				x.T.Errorf("expected the disk to take its fault, but got %v; the change got %v", err, changed)
+			}
+		}
+	})
+
+	x.poll("node2 to hand late1 back", func(ctx context.Context) (bool, error) {
+		v, err := client.Volume(ctx, "late1")
+
+		return v.Served && v.ServedBy == x.Nodes[0].Name, err
+	})
+
+	return repair
+}
+
+// fillState leaves no free byte on the disk of node2's state directory, while the catalog grows.
+func (x *trial) fillState() (repair func()) {
+	filler := filepath.Join(x.disk.Mount, "filler")
+	lan.Sh(x.T, "cat /dev/zero >%s 2>/dev/null || sync %[1]s", filler)
+
+	for i := range 20 {
+		x.Insist(fmt.Sprintf("volume set late2 --label note%d=changed", i))
+	}
+
+	return func() { x.Must(os.Remove(filler)) }
 }
 
 // keepDiskWriting makes durable writes to another file of the disk until the test ends.

@@ -1,6 +1,6 @@
 // Package serving connects the open mirrors of a node with its iSCSI targets. It decides which mirror hosts use
-// (offers.go), follows the volumes that the leader has delegated to this node (delegated.go), and keeps their SCSI
-// persistent reservations in the catalog (reservations.go).
+// (offers.go), follows the volumes that the leader has delegated to this node (delegated.go), hands them back
+// (evacuation.go), and keeps their SCSI persistent reservations in the catalog (reservations.go).
 package serving
 
 import (

@@ -31,8 +31,7 @@ type Config struct {
 	// ClusterListens reports whether package cluster has its own socket at an address.
 	ClusterListens func(netip.AddrPort) bool
 	Electable      func() bool
-	Evacuate       func(context.Context) error // asks the leader to take back the volumes that this node serves
-	Changed        func(was, is links.View)    // called after a new view was applied
+	Changed        func(was, is links.View) // called after a new view was applied
 	Log            *slog.Logger
 }
 
@@ -41,18 +40,16 @@ type Watch struct {
 	Cluster *cluster.Cluster // set as soon as it is open, which needs the Router
 	cfg     Config
 
-	Watcher     *links.Watcher
-	Router      *routes.Router      // makes all connections to other nodes
-	dialer      links.Dialer        // makes the router's TCP connections
-	hosts       links.Listeners     // the sockets at which hosts connect
-	steppedDown chan struct{}       // signals that the node has stepped down; capacity 1
-	newCables   chan netip.AddrPort // the addresses of new cables, at which probes arrive, too
+	Watcher   *links.Watcher
+	Router    *routes.Router      // makes all connections to other nodes
+	dialer    links.Dialer        // makes the router's TCP connections
+	hosts     links.Listeners     // the sockets at which hosts connect
+	newCables chan netip.AddrPort // the addresses of new cables, at which probes arrive, too
 }
 
 // New makes the Watch of a node. It has to be run as well.
 func New(c Config) *Watch {
-	w := &Watch{cfg: c, Watcher: links.NewWatcher(), steppedDown: make(chan struct{}, 1),
-		newCables: make(chan netip.AddrPort)}
+	w := &Watch{cfg: c, Watcher: links.NewWatcher(), newCables: make(chan netip.AddrPort)}
 	own := c.Addresses
 	w.Router = routes.New(routes.Config{Others: w.extraAddresses(own[links.Replicas]), Dial: w.dialer.Dial,
 		End: w.dialer.End, Log: w.cfg.Log})
@@ -134,7 +131,6 @@ func (w *Watch) Run(ctx context.Context, listeners []net.Listener) {
 	for _, l := range listeners {
 		w.FitPackets(l)
 	}
-	work.Go(func() { w.evacuateWhileSteppedDown(ctx) })
 	var wire links.UDP
 	defer wire.Close()
 	t := w.cfg.Timeouts
@@ -255,47 +251,7 @@ func (w *Watch) applyView(was, is links.View) {
 	w.logLimitError(w.hosts.Limit(is.ForHosts))
 	w.dialer.Limit(is.Limits)
 	w.Router.SetWays(is.Ways)
-	if is.Stance == links.StepsDown && was.Stance != links.StepsDown {
-		select {
-		case w.steppedDown <- struct{}{}:
-		default:
-		}
-	}
 	w.cfg.Changed(was, is)
-}
-
-// On request, the leader keeps volumes away from a node for half a minute. So a node that has stepped down repeats the
-// request every evacuateInterval. Every evacuateRetry it checks whether the leader has changed, or the last request has
-// failed.
-const (
-	evacuateInterval = 10 * time.Second
-	evacuateRetry    = 250 * time.Millisecond
-)
-
-// evacuateWhileSteppedDown asks the leader, repeatedly while this node is stepped down, to take back the volumes that
-// this node serves, and to delegate no others to it.
-func (w *Watch) evacuateWhileSteppedDown(ctx context.Context) {
-	var (
-		asked ids.Node // the leader that has last agreed
-		at    time.Time
-	)
-	for {
-		var soon <-chan time.Time
-		if w.StepsDown() {
-			if leader := w.Cluster.Leader(); leader != asked || time.Since(at) > evacuateInterval {
-				if w.cfg.Evacuate(ctx) == nil {
-					asked, at = leader, time.Now()
-				}
-			}
-			soon = time.After(evacuateRetry)
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-w.steppedDown:
-		case <-soon:
-		}
-	}
 }
 
 // PeerPortal returns the address at which a node exports its replicas to other nodes.

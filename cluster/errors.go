@@ -41,8 +41,8 @@ var (
 	// ErrDiskHangs is returned when the disk with the catalog did not answer for longer than an election takes
 	// (invariant 19).
 	ErrDiskHangs = errors.New("the catalog's disk hangs")
-	// ErrStalled is returned while a write to the catalog has been pending for seconds.
-	ErrStalled = errors.New("a write to the catalog has not completed")
+	// ErrStalled is returned while a write to the catalog has been pending for seconds, or the last ones were.
+	ErrStalled = errors.New("the writes to the catalog have stalled")
 	// ErrTermNotSaved is returned when the disk with the catalog has refused to store a new term of Raft.
 	ErrTermNotSaved = errors.New("this node cannot vote, because the disk of its state directory takes no writes")
 	// ErrLogNotSaved is returned when the disk with the catalog has refused entries that this leader has sent already.

@@ -56,6 +56,7 @@ type store struct {
 	runs    map[uint64]struct{} // the numbers of the snapshots whose parts are being written
 	sealed  sealedEntries
 	refused refusedAppend
+	slow    slowAppends
 }
 
 // lockWait is how long the store waits for a file that another process has open.

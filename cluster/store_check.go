@@ -15,6 +15,13 @@ type refusedAppend struct {
 	err   error
 }
 
+// slowAppends describes the latest appends to the journal, as long as each has taken stalledAfter. Each append is young
+// at first, so its age alone would show a disk that is always slow as sound for seconds at a time.
+type slowAppends struct {
+	since time.Time // when the first one began
+	count int
+}
+
 // CheckStore returns nil if this node stores what Raft gives it. Otherwise it returns ErrStalled or the disk's error,
 // and since when that has been so. It does not wait for the disk. See DESIGN.md, "A stuck write".
 func (c *Cluster) CheckStore() (since time.Time, err error) { return c.store.check() }
@@ -28,6 +35,8 @@ func (s *store) check() (since time.Time, err error) {
 	switch {
 	case s.refused.err != nil:
 		return s.refused.since, fmt.Errorf("the catalog cannot be written: %w", s.refused.err)
+	case s.slow.count > 1:
+		return s.slow.since, ErrStalled
 	case waited >= stalledAfter:
 		return time.Now().Add(-waited), ErrStalled
 	}
@@ -41,6 +50,21 @@ func (s *store) noteRefusedAppend(err error) {
 
 	if s.refused.err == nil {
 		s.refused = refusedAppend{since: time.Now(), err: err}
+	}
+}
+
+// noteAppendTime records how long an append to the journal has taken.
+func (s *store) noteAppendTime(began time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	switch {
+	case time.Since(began) < stalledAfter:
+		s.slow = slowAppends{}
+	case s.slow.count == 0:
+		s.slow = slowAppends{since: began, count: 1}
+	default:
+		s.slow.count++
 	}
 }
 

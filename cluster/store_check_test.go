@@ -4,6 +4,7 @@ import (
 	"errors"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -70,4 +71,53 @@ func TestRefusedAppendIsAFaultUntilAWriteSucceeds(t *testing.T) {
 	if _, err := s.check(); err != nil {
 		t.Errorf("expected no fault after a successful append, but got %v", err)
 	}
+}
+
+// slowJournal delays each write.
+type slowJournal struct {
+	journalFile
+	delay time.Duration
+}
+
+func (j *slowJournal) WriteAt(b []byte, off int64) (int, error) {
+	time.Sleep(j.delay)
+
+	return j.journalFile.WriteAt(b, off)
+}
+
+func TestDiskThatIsAlwaysSlowIsAFaultBetweenItsWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, err := openStore(catalogPath(t.TempDir()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.close()
+
+		if err := s.beginJournal(); err != nil {
+			t.Fatal(err)
+		}
+
+		disk := &slowJournal{journalFile: s.journal.f}
+		s.journal.f = disk
+
+		for i, write := range []struct {
+			takes time.Duration
+			want  error
+		}{
+			{15 * time.Second, nil}, // One slow write is no pattern.
+			{time.Second, nil},
+			{15 * time.Second, nil},
+			{stalledAfter, ErrStalled},
+			{15 * time.Second, ErrStalled},
+			{time.Second, nil},
+		} {
+			disk.delay = write.takes
+			storeEntries(t, s, uint64(i+1), uint64(i+1))
+			time.Sleep(time.Minute)
+
+			if _, err := s.check(); !errors.Is(err, write.want) {
+				t.Errorf("expected %v after write %d, which took %v, but got %v", write.want, i, write.takes, err)
+			}
+		}
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"time"
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
@@ -410,6 +411,7 @@ func (s *store) appendToJournal(all []encodedEntry) error {
 // writeToJournal makes entries durable in the journal. The caller holds the mutex s.log.
 func (s *store) writeToJournal(all []encodedEntry) error {
 	defer s.trackPendingIO()()
+	defer s.noteAppendTime(time.Now())
 
 	n := s.writeCount() + 1
 	if err := s.journal.append(all, n); err != nil {

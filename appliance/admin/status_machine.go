@@ -76,6 +76,11 @@ func (b *Backend) queryMachines(ctx context.Context, limit time.Duration) (map[i
 	for id, h := range all {
 		h.Ahead = h.Clock.Sub(now)
 		all[id] = h
+
+		// Only a quick write shows that a slow disk has recovered, and an idle cluster would make none.
+		if h.Stalled {
+			b.Cluster.BroadcastCommit()
+		}
 	}
 	return all, failed
 }

@@ -35,7 +35,8 @@ func (b *Backend) HarmsOf(ctx context.Context, before, after *catalog.State) []a
 	})
 
 	if !api.Accepts(ctx, api.CutsHost) {
-		all = slices.Concat(all, b.harmsOfEndedRedirects(ctx, before, after), b.harmsOfRecalls(ctx, before, after))
+		all = slices.Concat(all, b.harmsOfEndedRedirects(ctx, before, after), b.harmsOfRecalls(ctx, before, after),
+			b.harmsOfEndedSessions(ctx, before, after))
 	}
 
 	return b.LUNs.WithProposals(ctx, all)

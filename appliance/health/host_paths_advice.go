@@ -151,14 +151,31 @@ func (f Facts) pathRisks() (all []warning.Warning) {
 
 // PathObstacles returns an obstacle for each node with which hosts would lose volumes in one of the steps.
 func (f Facts) PathObstacles(steps ...whatif.Step) []Obstacle {
-	c := f.WhatIfCluster()
+	return f.LossObstacles(PathLost, f.lossesOf(steps))
+}
 
-	var losses []whatif.PathLoss
-	for _, s := range steps {
-		losses = append(losses, c.Losses(s)...)
+// DisconnectObstacles returns an obstacle if some steps end sessions whose hosts could not log in again.
+func (f Facts) DisconnectObstacles(steps ...whatif.Step) []Obstacle {
+	losses := f.lossesOf(steps)
+	if len(losses) == 0 {
+		return nil
 	}
 
-	return f.LossObstacles(PathLost, losses)
+	who, _ := f.whoLoses(losses)
+	hosts := distinctNames(losses, func(l whatif.PathLoss) string { return l.Host })
+
+	return []Obstacle{{Kind: KeyMissing, Text: who + ", because this ends a session that has used a former CHAP secret",
+		Hosts: hosts, Volumes: distinctNames(losses, func(l whatif.PathLoss) string { return l.Volume }),
+		Todo: warning.RenewLogin(listSome(hosts))}}
+}
+
+func (f Facts) lossesOf(steps []whatif.Step) (all []whatif.PathLoss) {
+	c := f.WhatIfCluster()
+	for _, s := range steps {
+		all = append(all, c.Losses(s)...)
+	}
+
+	return all
 }
 
 // MissingKeys returns an obstacle if a host would lose a volume without the node n, because a path lacks its

@@ -163,6 +163,13 @@ func (c Cluster) moveOf(s Step) *move {
 
 // loss tells whether a path is lost.
 func (m *move) loss(p *Path) (loss PathLoss, isLost bool) {
+	if m.host != "" {
+		// A host with multipath keeps a volume that another node serves, but has no path for a failover any more.
+		loss = PathLoss{Path: p, Node: m.nodes[0], LacksSecret: true, IsCertain: m.takes(p.Server)}
+
+		return loss, m.endsOutdatedSession(p)
+	}
+
 	needed := m.cluster.neededBy(p)
 
 	i := slices.IndexFunc(needed[:], func(node string) bool { return m.takes(node) })

@@ -39,6 +39,31 @@ func mark(losses []PathLoss) string {
 	return "?"
 }
 
+func TestEndingASessionLosesOnlyAHostWithAFormerSecret(t *testing.T) {
+	host := pathOf(PathFloating, "a", "a", "").Host
+	steps := []Step{Disconnect("a", host, "v"), Disconnect("b", host, "v"), Disconnect("a", "other", "v"),
+		Disconnect("a", host, "other"), Disconnect("a", host), Switchover("a", host, "v")}
+
+	for name, c := range map[string]struct {
+		path Path
+		want string
+	}{
+		"the present secret":           {pathOf(PathFloating, "a", "a", ""), "------"},
+		"a former secret":              {pathOf(PathFloating, "a", "a", "a"), "x----x"},
+		"a former secret, redirected":  {pathOf(PathRedirect, "b", "a", "a"), "x----x"},
+		"a former secret on all paths": {pathOf(PathSessions, "a b", "a", "a b"), "x?----"},
+	} {
+		site, got := siteOf("a b c", c.path), ""
+		for _, s := range steps {
+			got += mark(site.Losses(s))
+		}
+
+		if got != c.want {
+			t.Errorf("%s: expected the losses %s, got %s", name, c.want, got)
+		}
+	}
+}
+
 func TestEachStepLosesTheHostsThatCannotFollow(t *testing.T) {
 	steps := []Step{Stop("a"), HandOver("a", ""), HandOver("a", "b"), Stop("b"), HandOver("b", ""), Recall("b", "v"),
 		Recall("b", "other"), Recall("a")}

@@ -10,6 +10,9 @@ type Step struct {
 	isRecall     bool     // the leadership stays
 	volumes      []string // the volumes that move; empty: all that the nodes serve
 	isFinal      bool
+	// host is set if nothing stops, and only the sessions of that host end.
+	host            string
+	sparesMultipath bool
 }
 
 // Stop is the step in which some nodes fail, or are shut down for a while.
@@ -28,6 +31,25 @@ func Recall(node string, volumes ...string) Step {
 
 // Removal is the step in which a node leaves the cluster.
 func Removal(node string) Step { return Step{nodes: []string{node}, isFinal: true} }
+
+// Disconnect is the step in which a node ends the sessions by which a host uses some volumes there.
+func Disconnect(node, host string, volumes ...string) Step {
+	return Step{nodes: []string{node}, host: host, volumes: volumes}
+}
+
+// Switchover is the step in which a volume leaves a node for one that the host can reach. That ends the host's session,
+// unless it has multipath.
+func Switchover(node, host, volume string) Step {
+	return Step{nodes: []string{node}, host: host, volumes: []string{volume}, sparesMultipath: true}
+}
+
+// endsOutdatedSession tells whether a Disconnect or a Switchover ends a session of a path that could not log in again.
+func (s *Step) endsOutdatedSession(p *Path) bool {
+	isSpared := s.sparesMultipath && p.Kind == PathSessions
+
+	return p.Host == s.host && slices.Contains(s.volumes, p.Volume) && !isSpared &&
+		slices.ContainsFunc(p.Outdated, s.takes)
+}
 
 func (s *Step) takes(node string) bool { return slices.Contains(s.nodes, node) }
 

@@ -129,10 +129,8 @@ func (b *Backend) setExport(ctx context.Context, request string, seen *catalog.S
 			return err
 		}
 	}
-	rest := e // the change, apart from the addresses
-	rest.From = old.From
 	hasNewAddresses, hasNewHosts := !e.From.Equal(old.From), !slices.Equal(e.Hosts, old.Hosts)
-	endsSessions := exported && (!onlyAdmitsMore(old, rest) || hasNewAddresses && hasNewHosts)
+	endsSessions := exported && EndsSessions(old, e)
 	if exported && hasNewAddresses && !endsSessions {
 		return b.changeSources(ctx, request, catalog.ChangeSources{Epoch: seen.Epoch, Export: &change})
 	}
@@ -152,6 +150,14 @@ func (b *Backend) setExport(ctx context.Context, request string, seen *catalog.S
 	// Make the target available before the call returns, because the admin may point a host at it right afterwards. A
 	// host that logs in too early is refused, and may never try again.
 	return b.ApplyExports()
+}
+
+// EndsSessions tells whether all sessions with an export end when it changes from old to e.
+func EndsSessions(old, e catalog.Export) bool {
+	rest := e // the change, apart from the addresses
+	rest.From = old.From
+
+	return !onlyAdmitsMore(old, rest) || (!e.From.Equal(old.From) && !slices.Equal(e.Hosts, old.Hosts))
 }
 
 // mayChangeInUse returns an error if a host that is logged in would lose access or write permission, or would need

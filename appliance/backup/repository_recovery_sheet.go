@@ -88,8 +88,8 @@ func writeRestoreSteps(write func(string, ...any), a address.Address, r catalog.
 		write("repository and a new schedule, instead of the take-over below. kopia takes")
 		write("the time in UTC: connect with --point-in-time YYYY-MM-DDTHH:MM:SSZ.\n")
 	}
-	write("When the site works, let it make backups again. SCHEDULE is each name that")
-	write("pmsapp schedule list shows:\n")
+	write("When the site works, let it make backups again, unless it is a trial. SCHEDULE")
+	write("is each name that pmsapp schedule list shows:\n")
 	write("    pmsapp repository take-over %s", r.Name)
 	write("    pmsapp schedule resume SCHEDULE\n")
 }
@@ -207,7 +207,8 @@ func adviceAfterAdd(r catalog.Repository, created bool, f probeResult) []string 
 		all := []string{fmt.Sprintf("pmsapp backup list --from %s shows its backups, and pmsapp backup restore --all "+
 			"--from %[1]s --together restores the whole site.", r.Name)}
 		if r.AsOf.IsZero() {
-			all = append(all, "pmsapp repository take-over "+r.Name+" lets this cluster write there.")
+			all = append(all, "pmsapp repository take-over "+r.Name+" lets this cluster write there. "+
+				"Leave that out for a trial.")
 		}
 		if r.AsOf.IsZero() && isBucket(r.RepositorySettings) && r.LockDays == 0 {
 			all = append(all, "It will lock nothing there. If the bucket has object lock, use it: pmsapp repository "+

@@ -88,6 +88,29 @@ func errNeedsMode(repository string) error {
 		"another cluster has made the backups in %s: is that cluster off, or is this a trial?", repository)
 }
 
+// refuseTakeOverByTrial keeps a trial's stale data out of production's backups. No acceptance overrides that.
+func refuseTakeOverByTrial(st *catalog.State, r catalog.Repository) error {
+	if !site.IsTrialOf(st, r) {
+		return nil
+	}
+
+	return api.Errorf(api.ErrConflict.In("restore_mode"), "give the trial a repository of its own; if the other "+
+		"cluster is off for good, first run pmsapp repository set "+humanize.Word(r.Name)+" --former-cluster-off",
+		"this cluster is a trial, so %s stays with the cluster that writes there", r.Name)
+}
+
+// refuseTrialOfWriter is refuseTakeOverByTrial for a take-over that has come first.
+func refuseTrialOfWriter(st *catalog.State, origin site.Origin) error {
+	r := st.Repositories[origin.Repository]
+	if !origin.IsTrial(st) || r.MayWrite() != nil {
+		return nil
+	}
+
+	return api.Errorf(api.ErrConflict.In("restore_mode"), "run pmsapp repository remove "+humanize.Word(r.Name)+
+		", add it again, and let the other cluster take it back", "this cluster has taken %s over, and a trial must "+
+		"not write there", r.Name)
+}
+
 // refuseUnencrypted refuses to write the data of another site, which has encrypted its disks, to unencrypted ones.
 func refuseUnencrypted(ctx context.Context, st *catalog.State, origin site.Origin, old site.Site) error {
 	if !origin.IsForeign || old.UnencryptedWarning(st) == "" {

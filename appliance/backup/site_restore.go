@@ -71,6 +71,10 @@ func (c *Calls) RestoreSite(ctx context.Context, request, name string, w api.Res
 	}
 
 	restore := c.newSiteRestore(r, found)
+	if err := refuseTrialOfWriter(choice.after, restore.run.Origin); err != nil {
+		return api.SiteRestore{}, err
+	}
+
 	options := c.optionsFor(ctx, request, choice.after.Repositories[r.ID], found.run.Run, w)
 	done := restore.PlanFor(ctx, choice.after, restore.run, options)
 

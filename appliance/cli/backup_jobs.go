@@ -122,6 +122,9 @@ func showBackupStatus(w io.Writer, s *api.BackupStatus) {
 		default:
 			fmt.Fprintf(w, "Backups to %s: the last good run is %s old.\n", to, age(time.Since(r.LastRun)))
 		}
+		if len(r.WithoutBackup) > 0 && !r.ReadOnly {
+			fmt.Fprintf(w, "No backup of %s is known there.\n", humanize.Names(r.WithoutBackup))
+		}
 	}
 	jobs := waitingLast(s.Jobs)
 	for _, j := range jobs[:min(len(jobs), fewJobs)] {

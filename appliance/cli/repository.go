@@ -161,8 +161,11 @@ func whyReadOnly(r api.Repository) string {
 		return "this is the bucket as it was on " + minute(r.AsOf)
 	}
 	todo := "pmsapp repository take-over " + humanize.Word(r.Name) + " lets this cluster write there"
+	if r.Trial {
+		todo = "this cluster is a trial, which leaves it to the other cluster"
+	}
 	if r.Writer != "" {
-		return "the cluster " + r.Writer + " writes there; " + todo
+		return "the last writer there was " + r.Writer + "; " + todo
 	}
 	return todo
 }

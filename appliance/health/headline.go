@@ -137,6 +137,8 @@ func (f Facts) whatHasStopped() string {
 		return "I/O is paused: " + listSome(all) + humanize.Plural(all, " is", " are") + " unavailable."
 	case len(held) > 0:
 		return "I/O is paused for " + listSome(f.guestNames(slices.Concat(stopped, held))) + "."
+	case f.State.HasDemotedVolumes():
+		return "Hosts are locked out here, because the other site may serve the paired volumes."
 	case len(changing) > 0:
 		return "I/O pauses for a moment."
 	case len(f.WithoutPath) > 0:

@@ -78,3 +78,18 @@ func TestNodeThatIsAliveIsNotCalledOffline(t *testing.T) {
 		}
 	}
 }
+
+func TestHeadlineReportsThatHostsAreLockedOutOfHeldVolumes(t *testing.T) {
+	s := newSite()
+	s.volume("vm1", InSync, InSync)
+
+	v, _ := s.State.VolumeNamed("vm1")
+	v.Demoted = true
+	s.State.Volumes[v.ID] = v
+
+	got := s.facts().Judge([]warning.Warning{
+		warning.SiteSuspended.About(warning.Cluster(), warning.Suspension{Role: "unconfirmed"})})
+	if got.Safety != Stopped || got.Claim != HasStopped || !strings.Contains(got.Text, "locked out") {
+		t.Errorf("expected a stop in which hosts are locked out, got %q with the claim %v", got.Text, got.Claim)
+	}
+}

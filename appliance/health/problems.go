@@ -48,6 +48,10 @@ func (f Facts) urgencyOf(w warning.Warning) urgency {
 		}
 	case warning.Election, warning.FloorWait:
 		return urgencyStopped
+	case warning.Suspension:
+		if f.State.HasDemotedVolumes() {
+			return urgencyStopped
+		}
 	case warning.HostsWithoutPath:
 		if a.AfterFailover {
 			return urgencyBuiltInRisk

@@ -76,6 +76,7 @@ func poolStates() []troubled {
 		{"an inactive pool", (*site).deactivatePool},
 		{"settings that endanger pools and a state", (*site).endangerPools},
 		{"a pool in memory", func(s *site) { s.pool(0).Warning = "it is in memory" }},
+		{"the only replica in memory", func(s *site) { s.volume("vm1", InSync); s.pool(0).IsInMemory = true }},
 		{"a drain with room", func(s *site) { s.node(0).Draining = true; s.volume("vm1", InSync) }},
 		{"a drain without room", func(s *site) {
 			s.node(0).Draining = true

@@ -25,7 +25,7 @@ func Warnings(f Facts) []warning.Warning {
 		poolWarnings, poolsOverwritten, draining, replicaWarnings, classesLacking, volumeWarnings,
 		volumeDataWarnings, scrubsOverdue, importsStalled, clusterWarnings, maintenanceOverdue, applianceFaults,
 		volumesBackedUp, formerNodes, connectorFaults, corruptionWarnings, poolsNeedingRepairs, credentialsExpiring,
-		lastCopiesAtStake, roomsShared, roomsUnset, volumesWithheld, quotasNear,
+		lastCopiesAtStake, roomsShared, roomsUnset, volumesWithheld, quotasNear, copiesOnlyInMemory,
 	))
 
 	all = slices.DeleteFunc(all, f.isExpected)

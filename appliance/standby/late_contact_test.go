@@ -63,10 +63,13 @@ func TestOnlyTheFirstCallAfterAColdStartHoldsTheVolumes(t *testing.T) {
 	}{
 		"a late line":            {held: all},
 		"a change of the leader": {beforeCall: func(w *world) { w.office.elect() }, held: all},
-		"29 minutes":             {beforeCall: func(w *world) { w.office.runFor(29 * time.Minute) }, held: all},
-		"half an hour":           {beforeCall: func(w *world) { w.office.runFor(30 * time.Minute) }},
-		"a call as the standby":  {beforeCall: func(w *world) { _ = w.home.leader.m.poll(w.ctx) }},
-		"the admin's word":       {beforeCall: confirm},
+		"two hours":              {beforeCall: func(w *world) { w.office.runFor(2 * time.Hour) }, held: all},
+		"half an hour before the upgrade is finished": {beforeCall: func(w *world) {
+			w.office.st.Upgraded = catalog.LateContactSince
+			w.office.runFor(30 * time.Minute)
+		}},
+		"a call as the standby": {beforeCall: func(w *world) { _ = w.home.leader.m.poll(w.ctx) }},
+		"the admin's word":      {beforeCall: confirm},
 		"a leader that dies before the hold, and a long pause": {held: all, afterCall: func(w *world) {
 			w.office.elect()
 			w.office.runFor(31 * time.Minute)

@@ -32,6 +32,7 @@ func (b *Backend) EndVolume(ctx context.Context, request, name string, purge boo
 	}
 	volume := id.String()
 	exports := b.exportEvents(ids.Volume(id))
+	ctx = requests.Deleting(ctx)
 	if _, exported := st.Exports[ids.Volume(id)]; exported {
 		if err := b.LUNs.Unexport(ctx, step(request, "unexport"), volume); err != nil {
 			return err

@@ -52,11 +52,13 @@ export interface AddedRepository {
   restore_mode?: string
   schedules: string[]
   sheet?: RecoverySheet
+  trial?: boolean
   trouble?: string
   usage?: RepositoryUsage
   verify_data: number
   warning?: string
   withheld?: string[]
+  without_backup?: string[]
   writer?: string
 }
 
@@ -2229,11 +2231,13 @@ export interface Repository {
   removable?: boolean
   restore_mode?: string
   schedules: string[]
+  trial?: boolean
   trouble?: string
   usage?: RepositoryUsage
   verify_data: number
   warning?: string
   withheld?: string[]
+  without_backup?: string[]
   writer?: string
 }
 

@@ -28,7 +28,7 @@ var (
 		"look at it with pmsapp repository show, and repeat your change")
 	// ErrNotWriter is returned when a command would cause a write to a repository that is read-only for this cluster.
 	ErrNotWriter = fault.New(fault.Conflict, "this cluster only reads the repository",
-		"if no other cluster is to write there, use pmsapp repository take-over")
+		"pmsapp repository show says why, and what to do")
 )
 
 // Secrets has the credentials of a repository: its passphrase, and the key for its S3 or SFTP server.

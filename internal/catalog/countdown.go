@@ -153,7 +153,7 @@ func (s *State) updateCountdowns(update func(Countdown) Countdown) {
 	if old := s.Pairing.Invitation; old != nil {
 		invitation := *old
 		invitation.Countdown = update(old.Countdown)
-		if !old.Report.Promoted {
+		if !old.Report.Promoted && s.Upgraded < untimedContactSince {
 			invitation.AwaitsContact = update(old.AwaitsContact)
 		}
 		if invitation.Countdown != old.Countdown || invitation.AwaitsContact != old.AwaitsContact {

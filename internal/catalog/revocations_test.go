@@ -13,8 +13,8 @@ func TestRevocationsAreBoundedAndVolumesEvictNoUser(t *testing.T) {
 	}
 
 	st, err := (&State{Upgraded: Version}).After(time.Now(),
-		RecordRevocations{Revocations{Users: []uint64{7}, Volumes: many}},
-		RecordRevocations{Revocations{Volumes: []uint64{0, MaxRevocations}}})
+		RecordRevocations{Revocations: Revocations{Users: []uint64{7}, Volumes: many}},
+		RecordRevocations{Revocations: Revocations{Volumes: []uint64{0, MaxRevocations}}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/fault"
 )
 
-// contactWait is for how long after a cold start a primary waits for the first call of its standby. With the margin of
-// a Countdown it stays below half an hour.
+// contactWait is for how long after a cold start a primary waits for the first call of its standby, until its upgrade
+// to untimedContactSince is finished.
 const contactWait = 30*time.Minute - 20*time.Second
 
 type (

@@ -35,8 +35,8 @@ type Invitation struct {
 	CutTime     time.Time     `json:"CutTime,omitzero"`
 	CutDemotion ids.ID        `json:"CutDemotion,omitzero"`
 	Report      StandbyReport `json:"Report,omitzero"`
-	// AwaitsContact runs from a cold start until the standby's first call. If that reports a promotion, the countdown
-	// stands still until all paired volumes are held.
+	// AwaitsContact is set from a cold start until the standby's first call or, if that reports a promotion, until all
+	// paired volumes are held. It counts down only in a catalog before untimedContactSince.
 	AwaitsContact Countdown `json:"AwaitsContact,omitzero"`
 }
 

@@ -120,6 +120,10 @@ func minVersion(b Body, since int) int {
 		if len(b.Report.Pools) > 0 {
 			since = max(since, CursorsSince)
 		}
+	case RecordRevocations:
+		if b.AreLifted {
+			since = max(since, LiftedRevocationsSince)
+		}
 	case PutRemoval:
 		if b.Removal.Keep {
 			since = max(since, TaskResultsSince)

@@ -416,4 +416,8 @@ const (
 const (
 	// AutomaticSizesSince adds the automatic size of a pool that shares its space.
 	AutomaticSizesSince = 29
+	// LiftedRevocationsSince adds RecordRevocations.AreLifted.
+	LiftedRevocationsSince = 29
+	// From untimedContactSince on, Invitation.AwaitsContact never runs out.
+	untimedContactSince = 29
 )

@@ -36,6 +36,7 @@ type Args struct {
 	IsProgram bool `json:"program,omitempty"`     // a program has made the call, with its token
 	IsAlone   bool `json:"only_node,omitempty"`   // a UPS feeds only this node, and not the whole cluster
 	IsRoutine bool `json:"routine,omitempty"`     // the reduction is a side effect of everyday work
+	IsDemoted bool `json:"demoted,omitempty"`     // hosts are locked out of the site's paired volumes
 
 	Nodes     []string `json:"nodes,omitempty"`
 	Snapshots []string `json:"snapshots,omitempty"`

@@ -261,7 +261,8 @@ func outageText(a Args) string {
 	}
 	return fmt.Sprintf("hosts waited for %s from %s to %s UTC (%v)", count(a.Count, "volume"),
 		from.Format(time.DateTime), to.Format(end), a.pauseLength()) + prefixed(", because ", a.pauseCause()) +
-		when(a.Others > 0, "; they still wait for "+count(a.Others, "other volume"))
+		when(a.Others > 0, "; they still wait for "+count(a.Others, "other volume")) +
+		when(a.IsDemoted, "; they are locked out of the paired volumes now")
 }
 
 // pauseLength returns how long an outage has lasted, rounded for people.
@@ -310,6 +311,10 @@ func outageGuidance(k Kind, a Args) Guidance {
 	if a.Others > 0 {
 		g.Effect = "I/O is still paused for " + count(a.Others, "volume") + ". The others work again."
 		g.Do, g.Command = "Bring back the node or the disk that these volumes wait for.", showStatus
+	}
+	if a.IsDemoted {
+		g.Effect = "Hosts are locked out of the paired volumes at this site, because the other site may serve them."
+		g.Do, g.Command = "Look which site is the primary.", "pmsapp standby show"
 	}
 	return g
 }

@@ -1,7 +1,9 @@
 package whatif
 
 import (
+	"cmp"
 	"slices"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -29,6 +31,39 @@ func (p Protection) ReliesOnMemory() bool {
 	}
 
 	return false
+}
+
+// OnlyInMemory names the volumes and the locked snapshots that a pool has, and no disk. Scratch volumes are meant to be
+// lost.
+func (p Protection) OnlyInMemory(pool ids.Pool, now time.Time) (names []string) {
+	isOnNoDisk := func(copies []ids.Pool) bool {
+		isDisk := func(id ids.Pool) bool { return !p.Facts.IsInMemory(id) }
+
+		return slices.Contains(copies, pool) && !slices.ContainsFunc(copies, isDisk)
+	}
+
+	for _, v := range p.State.Volumes {
+		var members []ids.Pool
+		for _, at := range v.InSync {
+			members = append(members, at.Pool)
+		}
+
+		if v.Hidden == nil && !v.Scratch && isOnNoDisk(members) {
+			names = append(names, v.Name)
+		}
+	}
+
+	for id, snapshots := range p.State.Snapshots {
+		volume := cmp.Or(p.State.Volumes[id].Name, p.State.Trash[id].Volume.Name)
+
+		for _, x := range snapshots {
+			if x.IsLocked(now) && isOnNoDisk(x.CompleteIn) && !slices.Contains(names, volume) {
+				names = append(names, volume+"@"+x.Name)
+			}
+		}
+	}
+
+	return names
 }
 
 // Move takes replicas away from a node or a pool. A field that is zero stands for any volume, node or pool.

@@ -61,6 +61,7 @@ func notFollowed() map[warning.Kind]string {
 		// The command is only the first step.
 		"two-voters":          "its command makes a token, with which a person lets another machine join",
 		"two-primaries":       "a person has to choose the site whose data counts",
+		"only-in-memory":      "its advice is that of pool-place",
 		"volume-withheld":     "a person has to know that the former cluster is off, as in systemtest/backups",
 		"lost-writes":         "a person has to get data back from the snapshot that its command shows",
 		"backup-damaged":      "its command shows what is lost, which a person has to restore in the guest",

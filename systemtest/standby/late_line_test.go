@@ -2,6 +2,7 @@ package standby
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -35,6 +36,13 @@ func TestFormerPrimaryHoldsItsVolumesWhenItsLineComesUpLate(t *testing.T) {
 			t.Error("expected the office to take no write after it has heard of the promotion, but it took one")
 		}
 	})
+
+	status, err := office.Client().Status(office.Ctx, false)
+	office.Must(err)
+
+	if !strings.Contains(status.Safety.Text, "locked out") {
+		t.Errorf("expected the headline to say that hosts are locked out, got %q", status.Safety.Text)
+	}
 
 	office.run("standby confirm --yes")
 	office.checkLUN("erp", 0, 1, 'b')

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -16,7 +17,7 @@ import (
 )
 
 // TestWireGuard follows the manual's recipe for a VPN, and makes a planned move through that. Only the
-// office's router forwards ports.
+// office's router forwards ports, and its name has another address at first.
 func TestWireGuard(t *testing.T) {
 	t.Parallel()
 	if !isolate(t, "wg-quick", "wireguard-go", "unshare", "curl", "qemu-io", "qemu-img") {
@@ -28,18 +29,23 @@ func TestWireGuard(t *testing.T) {
 	for i, endpoint := range s.office.forward("udp", 51820) {
 		office, key := s.office.newTunnelEnd(i, fmt.Sprint("10.77.0.", i+1))
 		office.follow("wireguard-primary", "PEER_KEY="+homeKey, "PEER_ADDRESS="+home.address)
-		home.follow("wireguard-standby", "PEER_KEY="+key, "PEER_ADDRESS="+office.address, "ENDPOINT="+endpoint)
+		home.follow("wireguard-standby", "PEER_KEY="+key, "PEER_ADDRESS="+office.address,
+			"ENDPOINT="+strings.Replace(endpoint, s.office.publicAddress(), officeName, 1))
 		ends = append(ends, office)
 	}
 	for i := range ends {
 		ends[len(ends)-1-i].start()
 	}
+	home.resolveOfficeTo(s.office.publicAddress())
 	s.office.listenEverywhere()
 	s.home.listenEverywhere()
 
 	var written content
 	s.office.insist("", "volume create %s --size %d %s", originals.luns[0], logSize+mib, forHosts)
 	s.office.writeNoise(&written, 0, 0, "1")
+	s.home.AwaitTrue("the VPN to find the office's new address", func() bool {
+		return home.command("curl -ksS --noproxy '*' --connect-timeout 2 https://10.77.0.1:7443").Run() == nil
+	})
 	s.home.pairWith(s.office)
 	s.home.awaitPoint(time.Time{})
 	moved := s.office.moveTo(s.home)
@@ -70,7 +76,16 @@ type tunnelEnd struct {
 func (s *site) newTunnelEnd(node int, address string) (*tunnelEnd, string) {
 	e := &tunnelEnd{s, fmt.Sprintf("%s-node%d", s.name, node+1), address, s.T.TempDir()}
 	s.reachedAt = append(s.reachedAt, address+":7443")
+	e.resolveOfficeTo("127.0.0.9")
+
 	return e, e.follow("wireguard-node", "ADDRESS="+address)
+}
+
+const officeName = "office.test"
+
+// resolveOfficeTo sets the address that the office's name has on this node.
+func (e *tunnelEnd) resolveOfficeTo(address string) {
+	e.s.Must(os.WriteFile(filepath.Join(e.folder, "hosts"), []byte(address+" "+officeName+"\n"), 0o600))
 }
 
 // recipe returns the block of the manual with a name.
@@ -87,7 +102,8 @@ func recipe(t testing.TB, name string) string {
 // command returns a shell on the node. All processes that it starts end with it.
 func (e *tunnelEnd) command(script string) *exec.Cmd {
 	return exec.Command("ip", "netns", "exec", e.machine, "unshare", "--pid", "--kill-child", "sh", "-ec",
-		fmt.Sprintf("mount --bind %s /etc/wireguard\nmount -t tmpfs none /run\n%s", e.folder, script))
+		fmt.Sprintf("mount --bind %s /etc/wireguard\nmount --bind %[1]s/hosts /etc/hosts\n"+
+			"mount -t tmpfs none /run\n%s", e.folder, script))
 }
 
 // follow runs a block of the manual, and returns its output.

@@ -147,11 +147,6 @@ func ListOf(c *child.Child) (l Listed, err error) {
 	return l, err
 }
 
-// Runs returns the complete runs in a repository, the oldest first.
-func (j *Jobs) Runs(ctx context.Context, p Location) ([]repository.Run, error) {
-	return queryRepository(ctx, j, p, (*child.Child).Runs)
-}
-
 // Query opens a repository read-only in a child process, and runs fn with that child. It lets several short queries
 // share one child, because opening a repository takes about half a second.
 func (j *Jobs) Query(ctx context.Context, p Location, fn func(*child.Child) error) error {

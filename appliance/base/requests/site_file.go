@@ -68,9 +68,24 @@ func (p Proposer) withRevocations(ctx context.Context, c catalog.Command) catalo
 		return c // The catalog is going to refuse it.
 	}
 
-	if record, isAny := grants.Revoked(before, after); isAny {
+	record, isAny := grants.Revoked(before, after)
+	if ctx.Value(deletingKey{}) != nil {
+		// This access was in force to the end, so an earlier revocation of it is void, too.
+		record.AreLifted = true
+		isAny = isAny && before.MayWrite(catalog.LiftedRevocationsSince) == nil
+	}
+
+	if isAny {
 		c.Body = followedBy(c.Body, record)
 	}
 
 	return c
+}
+
+type deletingKey struct{}
+
+// Deleting returns the context for the steps that end access only because its volume is deleted. They are no
+// revocations, so a restore gives that access again.
+func Deleting(ctx context.Context) context.Context {
+	return context.WithValue(ctx, deletingKey{}, true)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests/grants"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -99,6 +100,8 @@ type planner struct {
 	// the results of the steps that this call has carried out, by their keys
 	tried map[string]error
 
+	revoked         grants.Record
+	consents        []catalog.StepID // to the return of revoked access, which this call has accepted
 	steps           []step
 	notes           []string
 	restoredBackups map[string]*api.Backup // the backups of the volumes that are not skipped, by the old ids
@@ -111,6 +114,7 @@ func (p *planner) repository() catalog.Repository { return p.st.Repositories[p.R
 // plan computes the steps of the restore, in the order of their execution, and the notes for the admin.
 func (p *planner) plan() *planner {
 	p.refusedHosts, p.restoredBackups = map[string]bool{}, map[string]*api.Backup{}
+	p.revoked = grants.RecordOf(p.st)
 	backups := p.chooseBackups()
 	p.planGroupsAndHosts(backups)
 	for _, v := range p.volumes(backups) {
@@ -209,6 +213,13 @@ func (p *planner) planVolume(v Volume, b *api.Backup) {
 	job := p.RestoreJobOf(p.st, p.st.Volumes[v.ID])
 	filling := job != nil
 	_, wasTried := p.tried[step{Kind: kind, Name: truncateName(v.Name)}.key()]
+
+	// For a volume that is whole, all access that it lacks needs an acceptance anyway.
+	var revoked []accessStep
+	if !exists || filling {
+		v, revoked = p.withoutRevoked(v)
+	}
+
 	var s *step
 	switch {
 	case exists && !filling:
@@ -249,6 +260,10 @@ func (p *planner) planVolume(v Volume, b *api.Backup) {
 
 	p.planVolumeSettings(v, old, own) // before hosts get the volume, where that is possible
 	p.planAccess(v, own.State, isWithheld)
+
+	for _, a := range revoked {
+		p.addStep(a.kind, a.name, api.StepSkipped, needsConsent, nil)
+	}
 }
 
 // predecessorsOf returns the volumes from which a volume of the old site descends. Older runs name only its backup.

@@ -8,8 +8,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// This file plans who gets the volumes. A restore gives access only to the volumes that it creates, because it cannot
-// tell what the others never had from what an admin has taken away.
+// This file plans who gets the volumes. A restore gives access only to the volumes that it creates, because the record
+// of what admins have taken away is bounded.
 
 const (
 	needsConsent = "an admin may have taken this access away: to give it, repeat the command with --accept " +
@@ -48,6 +48,7 @@ func (p *planner) admittedByNewVolumes(backups map[string]*api.Backup) admitted 
 			continue
 		}
 
+		v, _ = p.withoutRevoked(v)
 		for _, m := range v.Maps {
 			a.hosts[m.Host] = true
 		}
@@ -61,7 +62,7 @@ func (p *planner) admittedByNewVolumes(backups map[string]*api.Backup) admitted 
 	}
 
 	for _, h := range p.Site.Hosts {
-		if a.hosts[h.Name] {
+		if a.hosts[h.Name] && !p.revoked.HasHost(h.Name) {
 			addGroups(h.Addresses)
 		}
 	}
@@ -123,7 +124,7 @@ func (p *planner) planGroup(g api.AddressGroup, isHarmless bool) {
 		switch {
 		case slices.ContainsFunc(p.st.AddressGroups[g.Name], isSame):
 			p.addStep("address-group", name, api.StepDone, "", nil)
-		case isHarmless:
+		case isHarmless && !p.revoked.HasMember(g.Name, m.Name):
 			p.addStep("address-group", name, api.StepPlanned, "", groupMemberStep{g.Name, m})
 		default:
 			p.addWidening("address-group", name, groupMemberStep{g.Name, m})
@@ -135,7 +136,7 @@ func (p *planner) planHost(h api.NewHost, isHarmless bool) {
 	var s *step
 
 	switch there, exists := p.st.Hosts[h.Name]; {
-	case !exists && isHarmless:
+	case !exists && isHarmless && !p.revoked.HasHost(h.Name):
 		s = p.addStep("host", h.Name, api.StepPlanned, "", h)
 	case !exists:
 		s = p.addWidening("host", h.Name, h)

@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests/grants"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -185,6 +186,98 @@ func TestDeletedObjectsStayDeletedWhereverTheLeaderIsLost(t *testing.T) {
 		}
 		if !out.IsFinished || len(st.Shares) != 1 {
 			t.Errorf("after %d commands: expected a finished restore with an exported share, got %+v", n, out.Steps)
+		}
+	}
+}
+
+// accessOfNewVolumes names the access with which a plan creates its volumes.
+func accessOfNewVolumes(p *planner) (all []string) {
+	for _, s := range p.steps {
+		f, _ := s.do.(Fill)
+		if e := f.ExportIn(p.st); e != nil {
+			all = append(all, slices.Concat[[]string](e.Initiators, e.Addresses)...)
+		}
+
+		for _, m := range f.Maps {
+			all = append(all, m.Host)
+		}
+
+		for _, r := range f.Rules {
+			all = append(all, r.Client)
+		}
+	}
+
+	slices.Sort(all)
+
+	return all
+}
+
+func TestRevokedAccessDoesNotReturnWithItsVolume(t *testing.T) {
+	site := func() *catalog.State {
+		st := officeWithGroup()
+		st.Exports[web] = catalog.Export{Volume: web, Initiators: []string{"iqn.a", "iqn.b"}, CHAPUser: "u",
+			CHAPSecret: []byte("first-secret"), From: catalog.SourceAddresses{Groups: []string{"g"}}}
+
+		return st
+	}
+	changeExport := func(change func(*catalog.Export)) func(*catalog.State) {
+		return func(st *catalog.State) {
+			e := st.Exports[web]
+			change(&e)
+			st.Exports[web] = e
+		}
+	}
+
+	everything := []string{"192.0.2.0/24", "@g", "iqn.a", "iqn.b", "pve1"}
+	ofExport := []string{"@g", "iqn.a", "iqn.b"}
+
+	for name, c := range map[string]struct {
+		revoke  func(*catalog.State)
+		skipped []string
+		lacking []string
+	}{
+		"nothing":   {func(*catalog.State) {}, nil, nil},
+		"an export": {func(st *catalog.State) { st.Exports = nil }, []string{"export web"}, ofExport},
+		"an initiator": {changeExport(func(e *catalog.Export) { e.Initiators = e.Initiators[:1] }),
+			[]string{"export web to iqn.b"}, []string{"iqn.b"}},
+		"the only address": {changeExport(func(e *catalog.Export) { e.From.Groups = []string{"h"} }),
+			[]string{"export web"}, ofExport},
+		"a secret": {changeExport(func(e *catalog.Export) { e.CHAPSecret = []byte("second-secret") }),
+			[]string{"export web"}, ofExport},
+		"a mapping": {func(st *catalog.State) { st.Maps = nil }, []string{"map db to pve1"}, []string{"pve1"}},
+		"a host": {func(st *catalog.State) { st.Maps, st.Hosts = nil, nil },
+			[]string{"host pve1", "map db to pve1"}, []string{"pve1"}},
+		"a share's rule": {func(st *catalog.State) { st.Shares = nil },
+			[]string{"share-rule files to 192.0.2.0/24"}, []string{"192.0.2.0/24"}},
+		"a group's member": {func(st *catalog.State) { st.AddressGroups = nil }, []string{"address-group m in g"}, nil},
+	} {
+		run, st := runOf(t, Encode(site())), site()
+		run.IsForeign = false
+		c.revoke(st)
+
+		record, _ := grants.Revoked(site(), st)
+		st.Revocations = record.Revocations
+		st.Volumes, st.Exports, st.Maps, st.Shares = nil, nil, nil, nil
+		cluster := given{st: st}.site()
+
+		p := cluster.planner(t.Context(), run, Options{}, nil).plan()
+		if diff := cmp.Diff(c.skipped, stepsWith(p.outcome(), api.StepSkipped)); diff != "" || p.failure() != "" {
+			t.Errorf("%s: expected only a list of what stays revoked, got the failure %q: %s", name, p.failure(), diff)
+		}
+
+		isLacking := func(s string) bool { return slices.Contains(c.lacking, s) }
+		want := slices.DeleteFunc(slices.Clone(everything), isLacking)
+		if diff := cmp.Diff(want, accessOfNewVolumes(p)); diff != "" {
+			t.Errorf("%s: expected all other access to return (-want +got):\n%s", name, diff)
+		}
+
+		// A later leader knows the acceptance only from the record.
+		accepted := cluster.plan(t.Context(), run, Options{Widens: true})
+		owed := slices.Sorted(slices.Values(accepted.Owed))
+
+		p = cluster.planner(t.Context(), run, Options{Record: &catalog.SiteRestore{Owed: owed}}, nil).plan()
+		if diff := cmp.Diff(everything, accessOfNewVolumes(p)); diff != "" {
+			t.Errorf("%s: expected all access to return with the acceptance (-want +got):\n%s", name, diff)
 		}
 	}
 }

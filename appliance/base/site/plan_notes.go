@@ -40,7 +40,9 @@ func (p *planner) note(format string, a ...any) {
 // noteLeftOut adds a note about a setting that is not restored, with the reason and the CLI command that sets it.
 func (p *planner) noteLeftOut(t settingTarget, row settings.Row, value, why string) {
 	again := ""
-	if len(value)+len(t.Name) <= maxValue {
+	// The cluster's addresses, heartbeat and destinations still belong to the site that a trial copies.
+	isProductions := row.Restore == settings.LeftOut && p.IsTrial(p.st)
+	if len(value)+len(t.Name) <= maxValue && !isProductions {
 		again = row.Line(t.Owner, value)
 	}
 	p.note("Not restored: %s, because %s.%s", settingTitle(row, t.Name), why, reasonIf(again != "", " To set it: "+
@@ -110,7 +112,7 @@ func Notes(steps []api.SiteStep, r api.Repository) []string {
 			return s.Kind == kind && s.State != api.StepSkipped
 		})
 	}
-	isTrial := r.RestoreMode == api.RestoreTrial
+	isTrial := r.Trial
 	notes := []string{"Users, tokens and receivers of messages are not restored: create them again, also the tokens " +
 		"of plugins, with their old prefixes.",
 		"Of the hypervisors' own settings, a run has only the configurations of Proxmox guests with disks in pmsApp.",

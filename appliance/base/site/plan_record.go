@@ -82,7 +82,7 @@ type Progress struct {
 }
 
 func (p *planner) progress() Progress {
-	out := Progress{IsFinished: true}
+	out := Progress{IsFinished: true, Owed: p.consents}
 
 	for _, s := range p.steps {
 		id := stepID(s.key())

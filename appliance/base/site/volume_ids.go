@@ -24,13 +24,32 @@ func IDFor(st *catalog.State, old ids.Volume) ids.Volume {
 }
 
 // derivedID returns an id that no other cluster derives.
-func derivedID(st *catalog.State, from ids.Volume) ids.Volume {
-	sum := sha256.Sum256(slices.Concat([]byte("restored volume "), st.Cluster[:], from[:]))
+func derivedID(st *catalog.State, from ids.Volume) ids.Volume { return TrialID(st.Cluster, from) }
+
+// TrialID returns the id that a volume gets when a cluster first restores it in a trial.
+func TrialID(cluster ids.Cluster, from ids.Volume) ids.Volume {
+	sum := sha256.Sum256(slices.Concat([]byte("restored volume "), cluster[:], from[:]))
 	if from.HasExtendedNAA() {
 		return ids.Volume(sum[:]).WithExtendedNAA()
 	}
 
 	return ids.Volume(sum[:])
+}
+
+// IsTrialOf tells whether this cluster is a trial of the one that writes to a repository. Removing the repository
+// forgets its mode, but the ids of the restored volumes still show it.
+func IsTrialOf(st *catalog.State, r catalog.Repository) bool {
+	if r.RestoreMode != "" || !r.ReadOnly {
+		return r.RestoreMode == catalog.RestoreTrial
+	}
+
+	for _, v := range st.Volumes {
+		if !v.Predecessor.IsZero() && st.IsFreeID(v.Predecessor) && v.ID == derivedID(st, v.Predecessor) {
+			return true
+		}
+	}
+
+	return false
 }
 
 // Origin says where the backup of a volume comes from.

@@ -25,7 +25,7 @@ const (
 type Destination struct {
 	Repositories []string
 	Removable    bool
-	LastRun      time.Time // the point in time that the newest complete backup run has saved; zero: no such run
+	LastRun      time.Time // the newest Age.Time of the schedule's volumes there
 	Fails        bool      // jobs fail, or backups are corrupt
 	IsOverdue    bool
 }
@@ -44,8 +44,8 @@ func Destinations(st *catalog.State, x catalog.Schedule, now time.Time) (out []D
 		// A run from before the schedule began is no success of the schedule.
 		hasRun := r.LastRun.Schedule == x.ID || !r.LastRun.Time.Before(x.Done) ||
 			slices.ContainsFunc(volumes, func(v catalog.Volume) bool { return r.Last[v.ID].Schedule == x.ID })
-		if hasRun && r.LastRun.Time.After(d.LastRun) {
-			d.LastRun = r.LastRun.Time
+		if age := ageOf(r, volumes); hasRun && age.Time.After(d.LastRun) {
+			d.LastRun = age.Time
 		}
 		_, fails := JobFailure(st, r)
 		d.Fails = d.Fails || fails || r.MayWrite() != nil && !x.Paused || OlderCorrupt(r) > 0 ||

@@ -9,8 +9,8 @@ import (
 var (
 	repositoryWrites = desc("repository_writable", "Whether this cluster writes to a repository.", "repository")
 	repositoryFails  = desc("repository_failing", "Whether jobs or checks in a repository fail.", "repository")
-	repositoryRun    = desc("repository_last_run_timestamp_seconds", "The instant that the newest complete run in a "+
-		"repository has kept.", "repository")
+	repositoryRun    = desc("repository_last_run_timestamp_seconds", "The instant that the oldest of the scheduled "+
+		"volumes' newest backups has kept.", "repository")
 	repositoryCheck = desc("repository_last_check_timestamp_seconds", "When backups in a repository last passed a "+
 		"check.", "repository")
 	repositoryLock = desc("repository_locked_until_timestamp_seconds", "When the locks of a repository's objects end.",

@@ -20,6 +20,7 @@ const (
 // nodes' reports of their last contact with a leader. Their durations are relative to the parameter now.
 func report(st *catalog.State, w wait, answers map[ids.Node]ContactReport, now time.Time) (_ event.Event, isNews bool) {
 	e := event.Event{Kind: event.Outage, Args: event.Args{Count: int64(w.count), Others: int64(w.others)}}
+	e.Args.IsDemoted = st.HasDemotedVolumes()
 	from := w.from
 	var last ContactReport // the report with the most recent contact
 	if w.isTakeOver {

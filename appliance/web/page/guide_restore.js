@@ -103,7 +103,7 @@ export const restoreAll = {
           siteTable(s, site.steps), hasEnded && [notesList(site), h('p', {}, linkButton('Start again', hrefWithChoices({ run: '' })))]]) }],
       end: site && [`${count(site.steps.filter(x => x.state === 'done' && hasData(x)).length, 'volume')} restored.`,
         site.steps.some(x => x.why) && h('div', {}, siteTable(s, site.steps.filter(x => x.why))), notesList(site),
-        r?.read_only && !r.as_of && r.restore_mode !== 'trial' && h('p', {}, 'To make backups there again, take the repository over, and resume the schedules. ', takeOverButton(r)),
+        r?.read_only && !r.as_of && !r.trial && h('p', {}, 'To make backups there again, take the repository over, and resume the schedules. ', takeOverButton(r)),
         h('p', {}, h('a', { href: '#/volumes' }, 'Show the volumes'))],
     }
   },

@@ -61,7 +61,7 @@ function ofHosts(load, s) {
 
 /** glance has the picture of the cluster, the warnings below it, and the cards beside it if the nodes leave room. */
 function glance(s) {
-  const load = s.leader ? ofHosts(withData(want('/v1/load', 8000)), s) : null, available = s.volumes.filter(isAvailable).length
+  const load = s.leader ? ofHosts(withData(want('/v1/load', 8000)), s) : null, available = s.volumes.filter(v => isAvailable(v) && !v.demoted).length
   return h('div', { class: s.nodes.length > 4 ? 'glance many' : 'glance', 'data-key': 'glance' },
     card('Cluster', { icon: 'nodes', key: 'cluster', more: s.volumes.length ? ['#/volumes', `${available} of ${count(s.volumes.length, 'volume')} available`] : undefined },
       picture(s, { sessions: want('/v1/sessions', 8000)?.sessions, disks: want('/v1/disks', 60_000)?.disks, load: load?.volumes })),

@@ -103,7 +103,7 @@ export function repository(name, volume) {
     title: name, href: repositoryHref(name), back, sign: 'backups', badge: stateBadge(s, r), says: locationText(r),
     ...repositoryActions(s, r),
     notes: [ownWarnings(warnings, s), r.trouble && note('bad', capital(r.trouble)), r.withheld && restoreModeForm(name), r.as_of ? note('busy', `The bucket is read as it was on ${time(r.as_of)}.`)
-      : r.read_only && h('div', { class: 'note busy row' }, `This cluster only reads the repository${r.writer ? `, because ${r.writer} writes to it` : ''}.`, takeOverButton(r))],
+      : r.read_only && h('div', { class: 'note busy row' }, `This cluster only reads the repository${r.writer ? `, because ${r.writer} writes to it` : ''}.`, r.trial ? ' It is a trial.' : takeOverButton(r))],
     figures: repositoryStats(r),
     tabs: [
       { name: 'Contents', show: () => [jobCard(s.backups?.jobs?.filter(j => j.repository === name)), contents(name)] },

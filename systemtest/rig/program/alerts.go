@@ -6,7 +6,7 @@ import "github.com/pmsapp/pmsapp/appliance/api"
 // keep their files where temporary files are, on the system disk or in memory.
 func Alerts(s api.Status) (texts []string) {
 	for _, a := range s.Alerts {
-		if a.Kind != "pool-place" {
+		if a.Kind != "pool-place" && a.Kind != "only-in-memory" {
 			texts = append(texts, a.Text)
 		}
 	}

@@ -1,6 +1,8 @@
 package backups
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -11,7 +13,10 @@ import (
 
 func TestTrialLeavesTheRepositoryToProduction(t *testing.T) {
 	t.Parallel()
-	p := newProduction(t, "heartbeat set http://127.0.0.1:9/beat --yes")
+	monitor := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	t.Cleanup(monitor.Close)
+
+	p := newProduction(t, "heartbeat set --yes "+monitor.URL)
 	trial := p.secondCluster()
 
 	output := trial.Run("backup restore --all --trial") + trial.Run("status --all") + trial.Run("repository show nas")

@@ -214,9 +214,9 @@ func (p *planner) planVolume(v Volume, b *api.Backup) {
 	filling := job != nil
 	_, wasTried := p.tried[step{Kind: kind, Name: truncateName(v.Name)}.key()]
 
-	// For a volume that is whole, all access that it lacks needs an acceptance anyway.
+	// For a volume that this restore does not create, all access that it lacks needs an acceptance anyway.
 	var revoked []accessStep
-	if !exists || filling {
+	if !exists || filling || p.Record.Owes(fillID(v.ID)) {
 		v, revoked = p.withoutRevoked(v)
 	}
 

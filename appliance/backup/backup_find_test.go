@@ -2,6 +2,7 @@ package backup
 
 import (
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
@@ -16,6 +17,9 @@ func TestLatestPrefersThePresentVolumeAndThenThisCluster(t *testing.T) {
 	own, former := backupOf(present, "own", false), backupOf(deleted, "former", false)
 	inherited, trials := backupOf(present, "inherited", true), backupOf(ofTrial, "trial", true)
 
+	recent := backupOf(ids.Volume{4}, "recent", false)
+	recent.Backup.Time = time.Unix(1, 0)
+
 	for _, c := range []struct {
 		all  []Found
 		want string
@@ -24,6 +28,7 @@ func TestLatestPrefersThePresentVolumeAndThenThisCluster(t *testing.T) {
 		{[]Found{inherited, trials}, "inherited"},
 		{[]Found{former, trials}, "former"},
 		{[]Found{former, backupOf(deleted, "successor", true), trials}, "successor"},
+		{[]Found{recent, former}, "recent"}, // The order is that of the repositories.
 		{[]Found{trials}, "trial"},
 	} {
 		got, err := chooseBackup(ofPreferredVolume(c.all, present), api.BackupName{Backup: api.LatestBackup})

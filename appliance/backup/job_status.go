@@ -130,8 +130,8 @@ func (s jobView) backupJob(r catalog.Repository, run catalog.BackupRun) api.Back
 	}, failures...)
 	if r.MayWrite() != nil {
 		j.State, j.Retrying = api.JobWaiting, true
-		j.Why = "another cluster has written to the repository, so this one only reads until pmsapp repository " +
-			"take-over " + r.Name
+		j.Why = "another cluster has written to the repository, so this one only reads it: see pmsapp repository " +
+			"show " + r.Name
 	}
 	return j
 }

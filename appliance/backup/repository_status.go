@@ -6,7 +6,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
-	"github.com/pmsapp/pmsapp/appliance/base/site"
 	"github.com/pmsapp/pmsapp/appliance/health/backupstatus"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -29,7 +28,7 @@ func summarizeRepository(st *catalog.State, r catalog.Repository) api.Repository
 	out := api.Repository{Name: r.Name, Address: r.Address, Node: r.Node, Removable: r.Removable, LockDays: r.LockDays,
 		LockedUntil: r.Upkeep.LockedUntil, Limit: r.Limit, VerifyData: r.VerifyData, ReadOnly: r.MayWrite() != nil,
 		AsOf: r.AsOf, Confirmed: r.Confirmed, Fingerprint: r.Fingerprint, Schedules: []string{},
-		LastCleaned: r.Upkeep.Cleaned, Trial: site.IsTrialOf(st, r)}
+		LastCleaned: r.Upkeep.Cleaned, Trial: st.IsTrialOf(r)}
 
 	age := backupstatus.AgeOfScheduled(st, r)
 	out.LastRun, out.LastRunName, out.WithoutBackup = age.Time, age.Name, age.Lacking

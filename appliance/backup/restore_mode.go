@@ -90,7 +90,7 @@ func errNeedsMode(repository string) error {
 
 // refuseTakeOverByTrial keeps a trial's stale data out of production's backups. No acceptance overrides that.
 func refuseTakeOverByTrial(st *catalog.State, r catalog.Repository) error {
-	if !site.IsTrialOf(st, r) {
+	if !st.IsTrialOf(r) {
 		return nil
 	}
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
-	"github.com/pmsapp/pmsapp/appliance/base/site"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -48,7 +48,7 @@ func (w runContents) refuseRunOfTrial(own string) error {
 
 	for _, run := range w.runs {
 		isKept := func(b repository.BackupOf) bool { return has[b.Volume] }
-		isCopied := func(b repository.BackupOf) bool { return has[site.TrialID(w.site.Cluster, b.Volume)] }
+		isCopied := func(b repository.BackupOf) bool { return has[catalog.DerivedID(w.site.Cluster, b.Volume)] }
 
 		switch {
 		case run.Cluster == w.run.Cluster:

@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/appliance/base/site"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -24,7 +25,7 @@ func runWith(cluster, name string, volumes ...ids.Volume) repository.Run {
 
 func TestOnlyTheNewestRunOfATrialNeedsAChoice(t *testing.T) {
 	second, erp, mail := ids.Cluster{2}, ids.Volume{1}, ids.Volume{2}
-	copyOfERP := site.TrialID(second, erp)
+	copyOfERP := catalog.DerivedID(second, erp)
 	monday, tuesday := runWith("first", "monday", erp, mail), runWith("first", "tuesday", erp, mail)
 
 	for name, c := range map[string]struct {

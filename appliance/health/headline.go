@@ -137,7 +137,7 @@ func (f Facts) whatHasStopped() string {
 		return "I/O is paused: " + listSome(all) + humanize.Plural(all, " is", " are") + " unavailable."
 	case len(held) > 0:
 		return "I/O is paused for " + listSome(f.guestNames(slices.Concat(stopped, held))) + "."
-	case f.State.HasDemotedVolumes():
+	case f.State.Pairing.Primary == nil && f.State.HasDemotedVolumes():
 		return "Hosts are locked out here, because the other site may serve the paired volumes."
 	case len(changing) > 0:
 		return "I/O pauses for a moment."

@@ -84,6 +84,8 @@ type (
 	BackupsDeleted struct {
 		RepositoryJob
 		Backups []BackupID `json:"Backups"`
+		// Remaining has the newest backup that is left of each volume whose last backup was deleted.
+		Remaining []BackupOrigin `json:"Remaining,omitempty"`
 	}
 	// RepositoryCleaned records that kopia has collected the garbage in the repository. A check is due afterwards.
 	RepositoryCleaned struct {
@@ -217,7 +219,7 @@ func (b DeleteBackups) apply(s *State, c Command) (Result, error) {
 					v.Name)
 			}
 			r.removeWanted(id.Snapshot)
-			if r.Last[id.Volume].BackupID == id {
+			if last := r.Last[id.Volume]; last.Newest().BackupID == id {
 				r.changeLast(id.Volume, func(last *LastBackup) { *last = LastBackup{DueSince: last.DueSince} })
 			}
 			r.queueDeletion(id)
@@ -261,6 +263,11 @@ func (b BackupsDeleted) apply(s *State, _ Command) (Result, error) {
 			return slices.Contains(b.Backups,
 				m.BackupID)
 		})
+		for _, left := range b.Remaining {
+			if _, exists := s.Volumes[left.Volume]; exists && !slices.Contains(r.Deletions, left.BackupID) {
+				r.changeLast(left.Volume, func(last *LastBackup) { last.Remaining = left })
+			}
+		}
 		r.Upkeep.PruneDue = true // pruning removes runs that have no backup left
 		r.clearFailures(JobDelete)
 		return nil

@@ -2,6 +2,8 @@ package catalog
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/humanize"
@@ -85,6 +87,45 @@ func (s *State) restoreModeOf(unique string) RestoreMode {
 	}
 
 	return ""
+}
+
+// DerivedID returns the id that a cluster gives a restored volume which cannot keep its own, as in a trial. No other
+// cluster derives the same id.
+func DerivedID(cluster ids.Cluster, from ids.Volume) ids.Volume {
+	sum := sha256.Sum256(slices.Concat([]byte("restored volume "), cluster[:], from[:]))
+	if from.HasExtendedNAA() {
+		return ids.Volume(sum[:]).WithExtendedNAA()
+	}
+
+	return ids.Volume(sum[:])
+}
+
+// IsTrialOf tells whether this cluster is a trial of another that writes to a repository. The mode alone does not tell:
+// a restore from the cluster's own backups may store it, and removing the repository forgets it.
+func (s *State) IsTrialOf(r Repository) bool {
+	switch {
+	case r.RestoreMode == RestoreTrial && r.ReadOnly:
+		return true
+	case r.RestoreMode == RestoreReal, r.RestoreMode == "" && !r.ReadOnly:
+		return false
+	}
+
+	for _, v := range s.Volumes {
+		if v.Predecessor.IsZero() || !s.IsFreeID(v.Predecessor) || v.ID != DerivedID(s.Cluster, v.Predecessor) {
+			continue
+		}
+
+		var source Repository
+		if v.RestoredBackup != nil {
+			source = s.Repositories[v.RestoredBackup.Repository]
+		}
+
+		if source.ID.IsZero() || source.Unique == r.Unique {
+			return true
+		}
+	}
+
+	return false
 }
 
 // WithheldVolumes returns the volumes from a repository that wait for the confirmation, sorted by name.

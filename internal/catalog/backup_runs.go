@@ -122,6 +122,17 @@ type LastBackup struct {
 	// DueSince is when the next scheduled backup after this one became due; zero: none has. It stays set if that next
 	// backup is abandoned.
 	DueSince time.Time `json:"Owed,omitzero"`
+	// Remaining is the newest backup that was left after the last one had been deleted. It only gives the age.
+	Remaining BackupOrigin `json:"Remaining,omitzero"`
+}
+
+// Newest returns the newest backup that is known to exist, or zero.
+func (l LastBackup) Newest() BackupOrigin {
+	if l.Snapshot.IsZero() {
+		return l.Remaining
+	}
+
+	return l.BackupOrigin
 }
 
 type (

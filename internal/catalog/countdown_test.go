@@ -148,6 +148,7 @@ func TestEachCountdownOfTheStateIsAdvanced(t *testing.T) {
 	s.s.JoinTokens = []JoinToken{{Countdown: running}}
 	s.s.Window.Countdown = running
 	s.s.Pairing.Invitation = &Invitation{Countdown: running, AwaitsContact: running}
+	s.s.Upgraded = untimedContactSince - 1 // Later, AwaitsContact is meant never to end.
 
 	next := s.s.clone()
 	next.updateCountdowns(func(Countdown) Countdown { return Countdown{Over: true} })

@@ -120,6 +120,10 @@ func minVersion(b Body, since int) int {
 		if len(b.Report.Pools) > 0 {
 			since = max(since, CursorsSince)
 		}
+	case BackupsDeleted:
+		if len(b.Remaining) > 0 {
+			since = max(since, RemainingBackupsSince)
+		}
 	case RecordRevocations:
 		if b.AreLifted {
 			since = max(since, LiftedRevocationsSince)

@@ -418,6 +418,8 @@ const (
 	AutomaticSizesSince = 29
 	// LiftedRevocationsSince adds RecordRevocations.AreLifted.
 	LiftedRevocationsSince = 29
+	// RemainingBackupsSince adds BackupsDeleted.Remaining and LastBackup.Remaining.
+	RemainingBackupsSince = 29
 	// From untimedContactSince on, Invitation.AwaitsContact never runs out.
 	untimedContactSince = 29
 )

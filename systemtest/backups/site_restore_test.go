@@ -219,7 +219,7 @@ func TestSiteLoss(t *testing.T) {
 	if x := ask[api.Schedule](s, "schedule show nightly"); !x.Paused || x.BackupTo != "offsite" {
 		t.Errorf("%+v", x)
 	}
-	s.Refuses("take-over", "backup create vm1")
+	s.Refuses("only reads the repository", "backup create vm1")
 	s.Run("repository take-over offsite --yes")
 	s.Run("schedule resume nightly")
 	made := ask[[]api.Snapshot](s, "schedule run nightly") // In the same minute it has the name of the old run.

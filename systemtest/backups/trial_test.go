@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/replication/initiator"
@@ -51,7 +52,7 @@ func TestBackupsOfATrialAreNotTakenForProductions(t *testing.T) {
 	p := newProduction(t)
 	trial := p.secondCluster()
 	trial.Run("backup restore --all --trial")
-	trial.shows(trial.Run("backup restore erp latest --as older"), "another volume with that name")
+	trial.shows(trial.Run("backup restore erp latest --as older"), "chosen by that name")
 
 	trial.Run("repository set nas --former-cluster-off")
 	trial.Run("repository take-over nas --yes")
@@ -111,11 +112,18 @@ func TestDeletedBackupIsNoGoodRun(t *testing.T) {
 	s.Run("repository add nas --yes", t.TempDir())
 	s.newDisk("erp", 8*mib, 4096).Close()
 
+	lastRun := func() time.Time { return ask[api.Repository](s, "repository show nas").LastRun }
+
+	s.Run("backup create erp --name older")
+	s.idle()
+	older := lastRun()
+
 	s.Run("backup create erp --name before-upgrade")
 	s.idle()
-	s.shows(s.Run("status --all"), "the last good run is")
-
 	s.Run("backup delete erp before-upgrade --yes")
+	s.AwaitTrue("the older backup to be the last good run", func() bool { return lastRun().Equal(older) })
+
+	s.Run("backup delete erp older --yes")
 	s.shows(s.Run("status --all"), "no run is complete yet")
 	s.AwaitTrue("the run to leave the list", func() bool {
 		return len(ask[[]api.BackupRun](s, "backup list --runs")) == 0

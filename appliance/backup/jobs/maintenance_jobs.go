@@ -75,7 +75,13 @@ func (w *worker) deleteBackups(ctx context.Context, backups []catalog.BackupID) 
 	if err := w.deleteManifests(manifestsOf(slices.Concat(l.Backups, l.Checkpoints), backups...)); err != nil {
 		return err
 	}
-	return w.propose(ctx, catalog.BackupsDeleted{RepositoryJob: w.task.catalogJob(), Backups: backups})
+
+	deleted := catalog.BackupsDeleted{RepositoryJob: w.task.catalogJob(), Backups: backups}
+	if st, r := w.currentState(); st.MayWrite(catalog.RemainingBackupsSince) == nil {
+		deleted.Remaining = plan.Remaining(r, l.Listing, backups)
+	}
+
+	return w.propose(ctx, deleted)
 }
 
 func (w *worker) deleteManifests(all []string) error {

@@ -121,6 +121,29 @@ func BackupsOfRun(st *catalog.State, r catalog.Repository, l Listing, run ids.ID
 	return out
 }
 
+// Remaining returns the newest good backup of each volume whose last backup is among the deleted ones.
+func Remaining(r catalog.Repository, l Listing, deleted []catalog.BackupID) (out []catalog.BackupOrigin) {
+	of := map[ids.Volume][]Backup{}
+	for _, b := range l.Backups {
+		of[b.Volume] = append(of[b.Volume], b)
+	}
+
+	for _, id := range deleted {
+		last := r.Last[id.Volume]
+		if !last.Newest().Snapshot.IsZero() {
+			continue
+		}
+
+		if b, exists := fallbackBackup(r, last, of[id.Volume]); exists {
+			out = append(out, catalog.BackupOrigin{BackupID: b.BackupID, Schedule: b.Schedule, Time: b.Time})
+		}
+
+		delete(of, id.Volume)
+	}
+
+	return out
+}
+
 // hasPassed reports whether a backup has passed its first check, and is not about to be replaced or deleted. The
 // parameter all contains the backups of its volume. Backups are checked in the order in which they were made, so one
 // that is newer than the volume's last backup in the catalog (r.Last) has not passed yet.

@@ -84,8 +84,8 @@ func (p Proposer) withRevocations(ctx context.Context, c catalog.Command) catalo
 
 type deletingKey struct{}
 
-// Deleting returns the context for the steps that end access only because its volume is deleted. They are no
-// revocations, so a restore gives that access again.
+// Deleting returns the context for the steps that end access only because its volume is deleted or given up. They
+// are no revocations, so a restore gives that access again.
 func Deleting(ctx context.Context) context.Context {
 	return context.WithValue(ctx, deletingKey{}, true)
 }

@@ -103,7 +103,7 @@ const state = `
 	NodeEncryption: BoundPolicy CleanedRound Exposed From Leaked RemainingKey UnencryptedPools Round Server Stale
 		StateEncrypted
 	Keys: CA Change Exposed Nodes
-	LastBackup: BackupOrigin Bad Checked Compared Failure Figures DueSince
+	LastBackup: BackupOrigin Bad Checked Compared Failure Figures DueSince Remaining
 	LeavingReplica: For Node Why
 	LUNHistory: Former Used
 	State: Revocations

@@ -40,7 +40,7 @@ func (p *planner) note(format string, a ...any) {
 // noteLeftOut adds a note about a setting that is not restored, with the reason and the CLI command that sets it.
 func (p *planner) noteLeftOut(t settingTarget, row settings.Row, value, why string) {
 	again := ""
-	// The cluster's addresses, heartbeat and destinations still belong to the site that a trial copies.
+	// What is always left out includes production's addresses, heartbeat and destinations, which a trial must not take.
 	isProductions := row.Restore == settings.LeftOut && p.IsTrial(p.st)
 	if len(value)+len(t.Name) <= maxValue && !isProductions {
 		again = row.Line(t.Owner, value)

@@ -1,7 +1,6 @@
 package site
 
 import (
-	"crypto/sha256"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -15,41 +14,12 @@ import (
 // has deleted the volume with that id. In that case a new id is derived from the old one, so that a repeated restore
 // finds its volume.
 func IDFor(st *catalog.State, old ids.Volume) ids.Volume {
-	for id := old; ; id = derivedID(st, id) {
+	for id := old; ; id = catalog.DerivedID(st.Cluster, id) {
 		v, exists := st.Volumes[id]
 		if (exists && v.Hidden == nil) || st.IsFreeID(id) {
 			return id
 		}
 	}
-}
-
-// derivedID returns an id that no other cluster derives.
-func derivedID(st *catalog.State, from ids.Volume) ids.Volume { return TrialID(st.Cluster, from) }
-
-// TrialID returns the id that a volume gets when a cluster first restores it in a trial.
-func TrialID(cluster ids.Cluster, from ids.Volume) ids.Volume {
-	sum := sha256.Sum256(slices.Concat([]byte("restored volume "), cluster[:], from[:]))
-	if from.HasExtendedNAA() {
-		return ids.Volume(sum[:]).WithExtendedNAA()
-	}
-
-	return ids.Volume(sum[:])
-}
-
-// IsTrialOf tells whether this cluster is a trial of the one that writes to a repository. Removing the repository
-// forgets its mode, but the ids of the restored volumes still show it.
-func IsTrialOf(st *catalog.State, r catalog.Repository) bool {
-	if r.RestoreMode != "" || !r.ReadOnly {
-		return r.RestoreMode == catalog.RestoreTrial
-	}
-
-	for _, v := range st.Volumes {
-		if !v.Predecessor.IsZero() && st.IsFreeID(v.Predecessor) && v.ID == derivedID(st, v.Predecessor) {
-			return true
-		}
-	}
-
-	return false
 }
 
 // Origin says where the backup of a volume comes from.
@@ -67,7 +37,7 @@ func (o Origin) IsTrial(st *catalog.State) bool {
 // isForeign says that another cluster has a volume with that id.
 func (o Origin) IDFor(st *catalog.State, old ids.Volume) (id ids.Volume, isForeign bool) {
 	if o.IsTrial(st) {
-		return IDFor(st, derivedID(st, old)), false
+		return IDFor(st, catalog.DerivedID(st.Cluster, old)), false
 	}
 
 	id = IDFor(st, old)

@@ -13,8 +13,7 @@ type Age struct {
 	// has backed up the volumes, and when its backups are deleted.
 	Time time.Time
 	Name string
-	// Lacking names the volumes of which no backup is known, although Time is set: new ones, and those whose newest
-	// backup was deleted.
+	// Lacking names the volumes of which no backup is known, although Time is set.
 	Lacking []string
 }
 
@@ -29,7 +28,7 @@ func AgeOfScheduled(st *catalog.State, r catalog.Repository) Age {
 	all := st.VolumesByName()
 	if len(volumes) == 0 && len(all) > 0 {
 		volumes = append(volumes, slices.MaxFunc(all, func(a, b catalog.Volume) int {
-			return r.Last[a.ID].Time.Compare(r.Last[b.ID].Time)
+			return r.Last[a.ID].Newest().Time.Compare(r.Last[b.ID].Newest().Time)
 		}))
 	}
 
@@ -42,7 +41,7 @@ func ageOf(r catalog.Repository, volumes []catalog.Volume) Age {
 	hasAny, hasScheduled := false, false
 
 	for _, v := range volumes {
-		last := r.Last[v.ID]
+		last := r.Last[v.ID].Newest()
 		if last.Snapshot.IsZero() {
 			out.Lacking = append(out.Lacking, v.Name)
 			continue

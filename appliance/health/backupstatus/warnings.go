@@ -62,7 +62,8 @@ func repositoryWarnings(st *catalog.State, r catalog.Repository, now time.Time) 
 	}
 	switch cleaned := cmp.Or(r.Upkeep.CleanedFully, r.Added); {
 	case r.Writer.Other != nil:
-		out = append(out, warning.OtherWriter.About(it, warning.Writer{Who: OtherWriter(st, r)}))
+		writer := warning.Writer{Who: OtherWriter(st, r), IsTrial: st.IsTrialOf(r)}
+		out = append(out, warning.OtherWriter.About(it, writer))
 	case schedule.Age(cleaned, now) > maxGCAge+longestAbsence(st, r) && !IsDetached(r):
 		out = append(out, warning.GCOverdue.About(it, warning.GarbageCollection{Last: cleaned}))
 	}

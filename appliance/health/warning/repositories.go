@@ -57,7 +57,8 @@ var SheetUnconfirmed = declare(declaration[None]{
 
 // Writer has the arguments of the warning OtherWriter.
 type Writer struct {
-	Who string `json:"who"` // describes the other writer
+	Who     string `json:"who"`             // describes the other writer
+	IsTrial bool   `json:"trial,omitempty"` // this cluster is a trial of that one
 }
 
 // OtherWriter warns that another cluster has written to a repository. Its subject is a repository.
@@ -65,18 +66,22 @@ var OtherWriter = declare(declaration[Writer]{
 	Kind: "repository-writer", Level: Warn, Delay: 1, View: "backups", Topic: backups,
 	Means: "Somebody else has written there.",
 	describe: func(s Subject, a Writer) description {
+		next := advise("If no other cluster is to write there, take it over", "pmsapp repository take-over "+s.Name)
+		if a.IsTrial {
+			next = advise("This cluster is a trial, so leave the repository to the other one",
+				"pmsapp repository remove "+s.Name)
+		}
+
 		return description{
 			summary: "gets no backups, because another cluster has written there",
 			text:    fmt.Sprintf("this cluster makes no backups in %s, because the last writer there was %s", s, a.Who),
-			steps: []Step{
-				advise("If no other cluster is to write there, take it over", "pmsapp repository take-over "+s.Name),
-			},
+			steps:   []Step{next},
 		}
 	},
 	effect:   noBackups,
 	resolved: "%s is no longer blocked by another cluster",
-	buttons: func(s Subject, _ Writer) []Button {
-		return []Button{repositoryButton(s.Name), actionButton("take-over")}
+	buttons: func(s Subject, a Writer) []Button {
+		return []Button{repositoryButton(s.Name), actionButton("take-over").onlyIf(!a.IsTrial)}
 	},
 })
 

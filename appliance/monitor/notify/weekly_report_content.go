@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
 // This file says what a weekly report contains.
@@ -77,6 +78,9 @@ func backupLines(s *api.BackupStatus, now time.Time) (lines []string) {
 		if !r.LastRun.IsZero() {
 			line = fmt.Sprintf("Repository %s: %s, %s.", r.Name, r.LastRun.UTC().Format("2006-01-02 15:04 UTC"),
 				age(now.Sub(r.LastRun)))
+		}
+		if len(r.WithoutBackup) > 0 {
+			line += " It has no backup of " + humanize.Names(r.WithoutBackup) + "."
 		}
 		if r.Trouble != "" {
 			line += " It has a warning."

@@ -46,11 +46,11 @@ func (r Record) HasRule(share, clients string) bool {
 }
 
 // Narrow returns an export without the hosts, initiators and addresses that were taken out of it, and names these. The
-// result is nil if the whole export or its secret was revoked. It is also nil if nobody is left, or no address, because
-// an empty list admits everybody.
+// export's own rule goes as a whole if its secret was revoked, or if one of its lists would be empty and so admit
+// everybody. The result is nil if nobody is left, or the whole export was revoked.
 func (r Record) Narrow(volume string, e api.NewExport) (left *api.NewExport, revoked []string) {
 	o := owner{kind: export, name: volume}
-	if r.has(o, right{}) || r.has(o, hashedRights(secretRight, e.CHAPSecret)...) {
+	if r.has(o, right{}) {
 		return nil, nil
 	}
 
@@ -71,9 +71,16 @@ func (r Record) Narrow(volume string, e api.NewExport) (left *api.NewExport, rev
 	e.ReadOnlyHosts = api.HostList(slices.DeleteFunc(slices.Clone(api.HostNames(e.ReadOnlyHosts)),
 		func(name string) bool { return !slices.Contains(e.Hosts, name) }))
 
-	hasLostAll := func(before, after int) bool { return before > 0 && after == 0 }
-	if hasLostAll(len(was.Hosts)+len(was.Initiators), len(e.Hosts)+len(e.Initiators)) ||
-		hasLostAll(len(was.Addresses), len(e.Addresses)) {
+	hasLostAll := func(before, after []string) bool { return len(before) > 0 && len(after) == 0 }
+	hasLostRule := hasLostAll(was.Initiators, e.Initiators) || hasLostAll(was.Addresses, e.Addresses) ||
+		r.has(o, hashedRights(secretRight, e.CHAPSecret)...)
+
+	if hasLostRule {
+		revoked = append(revoked, e.Initiators...)
+		e.Initiators, e.Addresses, e.CHAPUser, e.CHAPSecret = nil, nil, "", ""
+	}
+
+	if len(e.Hosts)+len(e.Initiators) == 0 && (hasLostRule || len(was.Hosts) > 0) {
 		return nil, nil
 	}
 

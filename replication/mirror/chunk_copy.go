@@ -284,7 +284,7 @@ func (c *Core) copyWrite(k *chunkCopy, i int, from int64, data []byte, zero bool
 	}
 	k.inFlight++
 	pc := c.send(i, forCopy, kind)
-	pc.copy, pc.Off, pc.Len, pc.Seq, pc.Durable = k, k.off+from, int64(len(data)), k.seq, c.durable
+	pc.copy, pc.Off, pc.Len, pc.Seq, pc.Durable = k, k.off+from, int64(len(data)), k.seq, c.durableToStore()
 	// A resync leaves the last 5 % of a pool to hosts. Only the seal (the last block that a resync copies) may use this
 	// reserve.
 	pc.KeepReserve, pc.Background = k.kind == resyncing, c.inBackground(k)

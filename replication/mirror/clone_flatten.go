@@ -253,7 +253,8 @@ func (c *Core) beginFlatten(k *flattenChunk) {
 			k.inFlight++
 			c.flattening++
 			p := c.send(i, forFlatten, peer.Flatten)
-			p.flatten, p.Off, p.Len, p.Seq, p.Durable, p.KeepReserve = k, k.off, k.len, k.seq, c.durable, true
+			p.flatten, p.Off, p.Len, p.KeepReserve = k, k.off, k.len, true
+			p.Seq, p.Durable = k.seq, c.durableToStore()
 		}
 	}
 }

@@ -194,7 +194,11 @@ func New(p Params) (*Core, error) {
 	if len(p.Members) < len(p.Volume.Replicas) {
 		c.discards.deferUntil = maxCopyDeferral
 	}
-	c.eligibility.isActive = p.Volume.HasEligibleReplica()
+	for _, absent := range p.Volume.StaleReplicas {
+		if absent.Eligible {
+			c.noteEligibleReplica(peer.Seq(absent.MinSeq))
+		}
+	}
 	c.openCache()
 	for i := range c.slots {
 		if c.members.has(i) {

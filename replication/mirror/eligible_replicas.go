@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
 // While an absent replica is eligible, a leader can serve the volume from it without fencing any member. So the
@@ -23,6 +24,9 @@ const (
 type eligibilityGate struct {
 	isActive      bool   // the catalog may list an eligible replica that is no member of this mirror
 	confirmedUpTo uint64 // the last request that has arrived before a successful proposal was sent
+
+	minSeq peer.Seq   // while isActive: a sequence number that every eligible replica has recorded
+	kept   regionList // the regions that stay active until the gate ends (keepsIntentBit)
 
 	sent     bool
 	id       uint64
@@ -80,9 +84,30 @@ func (c *Core) isLeavingEligible(i int) bool {
 	return c.prop.active && c.prop.eligible && c.prop.slot == i
 }
 
-// noteEligibleReplica is called when a member has left, and may be eligible.
-func (c *Core) noteEligibleReplica() {
-	c.eligibility.isActive, c.eligibility.isEnding = true, false
+// noteEligibleReplica is called for an absent replica that may be eligible, and has recorded the number minSeq.
+func (c *Core) noteEligibleReplica(minSeq peer.Seq) {
+	g := &c.eligibility
+	if g.isActive {
+		minSeq = min(minSeq, g.minSeq)
+	}
+
+	g.isActive, g.isEnding, g.minSeq = true, false, minSeq
+}
+
+// durableToStore returns the value for peer.Command.Durable. An eligible replica may become the only member, and a
+// stored number that it lacks would then pass for the proof of lost writes (invariant 14).
+func (c *Core) durableToStore() peer.Seq {
+	if c.eligibility.isActive {
+		return min(c.durable, c.eligibility.minSeq)
+	}
+
+	return c.durable
+}
+
+// keepsIntentBit tells whether a region has to stay active, because the members may not store yet that all of them have
+// its number. Its bit is then the only trace of a write that may have been acknowledged.
+func (c *Core) keepsIntentBit(e *region) bool {
+	return c.durableToStore() < e.seq && e.seq <= c.durable
 }
 
 // awaitsCatalog tells whether the answer to a request has to wait because a replica may be eligible.
@@ -156,14 +181,25 @@ func (c *Core) eligibilityDecided(out catalog.Result, err error) {
 	default:
 		g.noteConfirmation(c.now)
 		g.pause, g.confirmedUpTo = 0, g.sentUpTo
-		g.isActive = g.isActive && !g.isEnding
-		c.resumeGatedRequests()
+		if g.isEnding {
+			c.noteNoEligibleReplica()
+		} else {
+			c.resumeGatedRequests()
+		}
 	}
 }
 
-// noteNoEligibleReplica is called when a replica has joined. No replica is eligible during a resync.
+// noteNoEligibleReplica ends the gate. That is also done when a replica has joined, because none is eligible during a
+// resync.
 func (c *Core) noteNoEligibleReplica() {
-	c.eligibility.isActive = false
+	g := &c.eligibility
+	g.isActive = false
+
+	for e := g.kept.head; e != nil; e = g.kept.head {
+		e.unlink()
+		c.hot.pushFront(e)
+	}
+
 	c.resumeGatedRequests()
 }
 

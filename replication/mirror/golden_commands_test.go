@@ -186,7 +186,9 @@ func (s *script) open(args map[string]string) {
 		p.Volume.StaleReplicas = append(p.Volume.StaleReplicas, b)
 	}
 	for _, pl := range places(args["eligible"]) {
-		p.Volume.StaleReplicas = append(p.Volume.StaleReplicas, catalog.StaleReplica{Pool: pl.Pool, Eligible: true})
+		left := catalog.StaleReplica{Pool: pl.Pool, Eligible: true, MinSeq: 10}
+		fmt.Sscan(args["minseq"], &left.MinSeq)
+		p.Volume.StaleReplicas = append(p.Volume.StaleReplicas, left)
 	}
 	if v := args["hold"]; v != "" {
 		p.Tunables.Hold, _ = time.ParseDuration(v)

@@ -24,7 +24,7 @@ var update = flag.Bool("update", false, "write the present effects into the gold
 //
 //	open self=A members=A,B [version=1] [hold=30s] [cool=5s] [size=1m] [window=64k] [look=128k]
 //	   [copies=4] [memory=yes] [volatile=A,B] [room=yes] [budget=yes] [linked=A,B] [lookup=64k] [higher=B]
-//	   [eligible=B] [unequal=yes]
+//	   [eligible=B] [minseq=10] [unequal=yes]
 //	   with unequal=yes the replicas tell a copy at once that all blocks differ, so the script sees only its reads
 //	write|read|zero|flush|update|map NAME [OFF LEN] [fua] [burst=N] [by=CONNECTION]
 //	ok CALL... [data=N] [active=REGION@SEQ,...] [extents=OFF+LEN,...] [inc=N]

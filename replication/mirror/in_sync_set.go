@@ -265,7 +265,7 @@ func (c *Core) dropMember(i int) {
 		c.discards.deferUntil = c.now + maxCopyDeferral
 	}
 	if c.prop.eligible {
-		c.noteEligibleReplica()
+		c.noteEligibleReplica(c.durable)
 	}
 	c.leaverEvidence[s.node] = rejoinEvidence{epoch: c.p.Epoch, seq: c.durable,
 		fromLastRun: c.durable > s.reachedAtSeq, firstMissed: c.beginAbsence()}

@@ -154,7 +154,7 @@ func (c *Core) sendRepairCall(m *readRepair, i int, kind peer.Kind) {
 		k.Data = m.buf[:k.Len]
 	}
 	if kind != peer.Read {
-		k.Seq, k.Durable, k.Repair = m.seq, c.durable, true
+		k.Seq, k.Durable, k.Repair = m.seq, c.durableToStore(), true
 		return
 	}
 

@@ -241,7 +241,7 @@ func (c *Core) admitJoiner() {
 	for old := rs.oldIntents; len(old) > 0; {
 		n := min(len(old), maxClear)
 		k := c.send(rs.slot, forClear, peer.ClearIntents)
-		k.rs, k.Regions, k.Durable = rs, old[:n], c.durable
+		k.rs, k.Regions, k.Durable = rs, old[:n], c.durableToStore()
 		old = old[n:]
 	}
 }

@@ -234,7 +234,7 @@ func (c *Core) repairFromJoiner(k *chunkCopy, proved []byte) {
 	for i := range c.slots {
 		if c.members.has(i) || i == c.joiner && !bytes.Equal(b.joiners, proved) {
 			pc := c.sendForLostBlock(k, i, kind)
-			pc.Data, pc.Seq, pc.Durable = data, k.seq, c.durable
+			pc.Data, pc.Seq, pc.Durable = data, k.seq, c.durableToStore()
 			pc.Repair, pc.KeepReserve = i != c.joiner, i == c.joiner
 		}
 	}
@@ -249,7 +249,7 @@ func (c *Core) poisonOnJoiner(k *chunkCopy) {
 	c.listAndMark(k.off, k.len)
 
 	pc := c.sendForLostBlock(k, k.rs.slot, peer.Poison)
-	pc.Seq, pc.Durable = k.seq, c.durable
+	pc.Seq, pc.Durable = k.seq, c.durableToStore()
 }
 
 // noteSettled takes the answer to a repair or to a poison.

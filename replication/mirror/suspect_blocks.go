@@ -223,7 +223,7 @@ func (c *Core) writeCorrection(k *chunkCopy, o outcome) {
 	}
 
 	pc := c.sendForCorrection(k, x.to, kind, x.at, x.len)
-	pc.Data, pc.Seq, pc.Durable = data, k.seq, c.durable
+	pc.Data, pc.Seq, pc.Durable = data, k.seq, c.durableToStore()
 	pc.Repair, pc.Strict = x.kind == repair, x.kind == repair
 	pc.KeepReserve = x.to == c.joiner
 }

@@ -269,6 +269,9 @@ func (c *Core) pumpClear() {
 		}
 		if e.needFlush > c.cache.done {
 			c.cache.flushNow = true
+		} else if c.keepsIntentBit(e) {
+			e.unlink()
+			c.eligibility.kept.pushBack(e)
 		} else if e.writes == 0 && e.clearingSeq == 0 && !e.dirty {
 			e.clearingSeq = e.seq
 			e.unlink()
@@ -297,7 +300,7 @@ func (c *Core) pumpClear() {
 		if len(list) > 0 {
 			b.inFlight++
 			k := c.send(i, forClear, peer.ClearIntents)
-			k.Regions, k.Durable = list, c.durable
+			k.Regions, k.Durable = list, c.durableToStore()
 		}
 	}
 	if b.inFlight == 0 {

@@ -61,7 +61,7 @@ func (c *Core) pumpRefusedClears() {
 		}
 
 		k := c.send(x.slot, forRefusedClear, peer.ClearIntents)
-		k.Regions, k.Durable = x.regions, c.durable
+		k.Regions, k.Durable = x.regions, c.durableToStore()
 	}
 
 	c.refusedClears.waiting = nil

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -30,14 +29,12 @@ const (
 	statEligibilityEnded = "eligibilities that a request has ended"
 	statConfirmedAlone   = "empty reads that were answered while a replica was eligible"
 	statEligibleReverted = "eligible replicas that were reverted"
-	// After a readmission, a former member that has a write which was never acknowledged looks ahead.
-	statDoubtfulRescue = "lost writes that were reported after a readmission"
 )
 
 // idleFaults returns the planted faults that show only in idle runs.
 func idleFaults() []PlantedFault {
 	return []PlantedFault{BreakEligibleWrite, BreakEligibleConfirm, BreakEligibleReverted, BreakEligibleUnflushed,
-		BreakEligibleNever}
+		BreakEligibleNever, BreakDurableWithheld, BreakDurableAlone}
 }
 
 // needsIdleRun tells whether a planted fault shows only in idle runs.
@@ -252,7 +249,6 @@ func (c *Cluster) shutDownInTurn() error {
 		return nil // a replica has moved meanwhile
 	}
 
-	rescues := c.stats[statDoubtfulRescue]
 	first.stop(c.w.Rand.Chance(0.5))
 	if err := c.awaitServedBy(second); err != nil {
 		return err
@@ -267,12 +263,7 @@ func (c *Cluster) shutDownInTurn() error {
 
 	second.start()
 
-	err := c.runUntil("all is in sync after a staggered shutdown", 120*time.Second, c.isSettled)
-	if err == nil && c.stats[statDoubtfulRescue] > rescues {
-		return errors.New("invariant 44: lost writes were reported after the staggered shutdown of idle volumes")
-	}
-
-	return err
+	return c.runUntil("all is in sync after a staggered shutdown", 120*time.Second, c.isSettled)
 }
 
 // awaitServedBy runs the simulation until volume 0 is served with the replica on one node as its only member.

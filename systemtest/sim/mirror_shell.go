@@ -115,6 +115,7 @@ func (m *mirrorShell) effect(e mirror.Effect) {
 	switch e.Kind {
 	case mirror.Send:
 		m.n.c.breakLastRun(e.Call.Others)
+		m.breakDurable(e.Call)
 		m.send(e.Node, e.Call)
 	case mirror.Complete:
 		if m.hiddenWrites > 0 && m.n.c.isPlanted(BreakOrder) {

@@ -195,9 +195,6 @@ func (c *Cluster) noteRescues() {
 			switch a := c.reverts.ahead[replicaKey{b.Pool, vol}]; {
 			case b.Ahead && a == nil && v.Adopted.NextIntentSeq != 0:
 				c.noteDivergedRescue(vol, v, b.Pool)
-			case b.Ahead && a == nil && c.stats[statReadmitted] > 0:
-				c.reverts.ahead[replicaKey{b.Pool, vol}] = &aheadReplica{lineage: v.Lineage, isRescued: true}
-				c.stats[statDoubtfulRescue]++
 			case b.Ahead && a == nil:
 				c.fail("invariant 14: a false alarm: the replica of volume %d in pool %.4s is not ahead", vol, b.Pool)
 			case b.Ahead && !a.isRescued:
@@ -213,11 +210,7 @@ func (c *Cluster) noteRescues() {
 func (c *Cluster) checkFalseAlarm(e controller.LogEvent) {
 	isDiverged := e.Args.Case == event.Diverged || e.Args.Case == event.NotRescued
 
-	switch {
-	case e.Kind != event.VolumeStale || c.stats[statRevertedInEpoch] > 0 || isDiverged:
-	case c.stats[statReadmitted] > 0:
-		c.stats[statDoubtfulRescue]++
-	default:
+	if e.Kind == event.VolumeStale && c.stats[statRevertedInEpoch] == 0 && !isDiverged {
 		c.fail("invariant 14: a false alarm: %s", e.Text())
 	}
 }

@@ -197,6 +197,9 @@ func (c *Cluster) run() error {
 	if err := c.shutDownInTurn(); err != nil {
 		return err
 	}
+	if err := c.cutPowerAfterResync(); err != nil {
+		return err
+	}
 	if err := c.finalReads(); err != nil {
 		return err
 	}

@@ -168,7 +168,8 @@ func TestForcingSeeds(t *testing.T) {
 // TestIdleSeeds runs fixed seeds as idle runs. Everything that these runs are made for must happen in some of them.
 func TestIdleSeeds(t *testing.T) {
 	stats := runSeeds(t, 1, 24, Options{Idle: true})
-	for _, k := range []string{statReadmitted, statEligibilityEnded, statConfirmedAlone, statEligibleReverted} {
+	for _, k := range []string{statReadmitted, statEligibilityEnded, statConfirmedAlone, statEligibleReverted,
+		statReadmittedUnequal, statRevertedRefused} {
 		if stats[k] == 0 && !t.Failed() {
 			t.Errorf("expected some %s, got none", k)
 		}

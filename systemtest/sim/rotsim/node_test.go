@@ -198,6 +198,10 @@ func (p *process) NotServing(ids.Volume, string) {
 
 // Event implements controller.Observer.
 func (p *process) Event(e controller.LogEvent) {
+	if e.Kind == event.VolumeStale {
+		p.site.t.Errorf("expected no report of lost writes, because no disk is reverted; got: %s", e.Text())
+	}
+
 	routine := []event.Kind{event.TookOver, event.NodeFenced, event.NodeUnreachable, event.DiskError, event.Unreadable}
 	if slices.Contains(routine, e.Kind) && !*commandsFlag {
 		return

@@ -229,6 +229,27 @@ func (c *Cluster) hidesRevertOfEligible(p *simPool, v *catalog.Volume) bool {
 	return c.mayCommit("readmit-replicas") || knowsEpoch && uint64(was.seq) >= b.MinSeq
 }
 
+// isSettledAfterReads is for a run that has not settled. A mirror keeps some write-intent bits while a replica may be
+// eligible. If that replica was dropped, the mirror learns it only when a host uses the volume.
+func (c *Cluster) isSettledAfterReads() bool {
+	hasRead := false
+
+	for vol := range c.volIDs {
+		v, m := c.committedVolume(vol), c.mirrorOf(vol)
+		if v == nil || m == nil || !m.params.Volume.HasEligibleReplica() ||
+			len(v.Replicas) >= len(m.params.Volume.Replicas) {
+			continue
+		}
+
+		if c.awaitSuccess(op{kind: opRead, vol: vol, n: 1}) != nil {
+			return false
+		}
+		hasRead = true
+	}
+
+	return hasRead && c.w.RunUntil(c.w.Now()+120*time.Second, c.isSettled)
+}
+
 // shutDownInTurn is a last fault, when everything is in sync and quiet. The members of volume 0 stop one after the
 // other. The one that stopped first must then serve it, without the one that stopped last.
 func (c *Cluster) shutDownInTurn() error {

@@ -108,6 +108,9 @@ func (c *Cluster) checkAbsent(vol int, v *catalog.Volume, mine *simReplica, id i
 					c.reverts.ahead[replicaKey{p.Pool, vol}] != nil {
 					continue
 				}
+				if pool.revertedAt != 0 && e.Epoch != 0 && !peer.ContainsEpoch(pool.accepted, e.Epoch) {
+					continue // it cannot show the epoch that the record demands, and so gets a full copy
+				}
 				size := min(mine.spec.Size, absent.spec.Size, v.Size)
 				for g := range uint32((size + region - 1) / region) {
 					off := int64(g) * region

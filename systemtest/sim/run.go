@@ -179,7 +179,7 @@ func (c *Cluster) run() error {
 	}
 	if err := c.runUntilOrForce("all is in sync, answered and clean", 120*time.Second, func() func() bool {
 		return c.isSettled
-	}); err != nil {
+	}); err != nil && !c.isSettledAfterReads() {
 		return err
 	}
 	if err := c.loseBusyWrites(); err != nil {

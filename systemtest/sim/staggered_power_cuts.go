@@ -78,7 +78,7 @@ func (c *Cluster) hasOnlyReplicasOn(a, b *node) bool {
 // missWriteAndRejoin returns as soon as the joiner is a member again, so the region of its seal is still active.
 func (c *Cluster) missWriteAndRejoin(joiner *node) error {
 	joiner.stop(false)
-	if err := c.awaitWrite(); err != nil {
+	if err := c.awaitSuccess(op{kind: opWrite, n: 1}); err != nil {
 		return err
 	}
 
@@ -89,21 +89,21 @@ func (c *Cluster) missWriteAndRejoin(joiner *node) error {
 	return c.runUntil("a replica has joined", 120*time.Second, hasJoined)
 }
 
-// awaitWrite has a host write to volume 0 until it gets an acknowledgement.
-func (c *Cluster) awaitWrite() error {
+// awaitSuccess has a host repeat a command until it succeeds.
+func (c *Cluster) awaitSuccess(command op) error {
 	for range 40 {
-		write := &op{kind: opWrite, n: 1}
-		if err := c.issue(write); err != nil {
+		attempt := command
+		if err := c.issue(&attempt); err != nil {
 			return err
 		}
 
-		err := c.runUntil("a write is answered", 120*time.Second, c.clients[0].isIdle)
-		if err != nil || write.ret != 0 {
+		err := c.runUntil("a command is answered", 120*time.Second, c.clients[0].isIdle)
+		if err != nil || attempt.ret != 0 {
 			return err
 		}
 	}
 
-	return fmt.Errorf("liveness: no write is acknowledged\n%s", c.describeState())
+	return fmt.Errorf("liveness: a command never succeeds\n%s", c.describeState())
 }
 
 // cutSoundDisksInTurn ends with the first node running, and the second one off. Each cut may interrupt a write.
@@ -140,7 +140,7 @@ func (c *Cluster) cutAndRevertInTurn(first, second *node) error {
 
 	for range unnoticedNumbers + 1 {
 		c.w.RunUntil(c.w.Now()+1100*time.Millisecond, c.never) // The number rises once a second.
-		if err := c.awaitWrite(); err != nil {
+		if err := c.awaitSuccess(op{kind: opWrite, n: 1}); err != nil {
 			return err
 		}
 	}

@@ -81,11 +81,11 @@ func (s *site) makeCluster(binary string) {
 }
 
 // makeVolumes makes two volumes with a snapshot each, a clone of the first snapshot, a schedule, and a volume that is
-// in the trash. All have data, and all but the last have a guest. No guest writes to the last MiB, so the clone always
-// needs its source.
+// in the trash. All have data, and all but the last have a guest. The clone always needs its source, because no guest
+// writes near the end: a replica allocates up to a quarter of a sequential write's length ahead of it.
 func (s *site) makeVolumes() {
 	for _, name := range []string{"vm-mail", "vm-files", "old"} {
-		v := api.NewVolume{Name: name, Size: qemuguest.Size(large) + 1<<20, Replicas: 2}
+		v := api.NewVolume{Name: name, Size: qemuguest.Size(large)*5/4 + 1<<20, Replicas: 2}
 		s.CreateVolume(v)
 	}
 	for _, name := range []string{"vm-mail", "vm-files"} {

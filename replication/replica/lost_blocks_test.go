@@ -303,6 +303,31 @@ func TestUnprovedBlockIsKeptAndNeverServed(t *testing.T) {
 	}
 }
 
+func TestJoinersBlockOutlastsAWriteBesideTheRottenOne(t *testing.T) {
+	for kind, o := range map[string]rotOptions{"a volume": {}, "a clone": {isClone: true}} {
+		for fault, spoil := range badBlocks {
+			runLost(t, kind+"/"+fault, o, func(s *rotSite) {
+				good := slices.Clone(s.want)
+				spoil(s)
+				s.write(lastWrite, random(sumBlock))
+				s.blackout()
+				s.takeOver(0)
+
+				// Now neither the written grains nor the undo log can prove that the block is unchanged.
+				s.write(lostAt+sumBlock, random(sumBlock))
+				s.keepAndJoin(1)
+
+				s.wantLost()
+				s.wantInSnapshot(1, keptPoint, lostAt, good)
+				s.wantInSnapshot(1, beforeCrash, lostAt, good)
+
+				noErr(s.t, s.m.ReplaceUnreadable(s.t.Context(), lostAt, good[lostAt:][:sumBlock]))
+				s.wantWhole()
+			})
+		}
+	}
+}
+
 func TestUnprovedBlockStaysUntouchedUntilItIsKept(t *testing.T) {
 	for name, j := range map[string]mirror.Joiner{
 		"no snapshot":                    {},

@@ -57,10 +57,10 @@ func (s *snapshotManager) hasLastState(v ids.Volume, p catalog.Place) bool {
 // isLastState tells whether a snapshot point without a name has to stay because it keeps the last state of its replica.
 // If volume force has chosen the replica, the point's full id cannot be calculated any more, so it is recognized by
 // lastStatePrefix. After several forces even the prefix may differ. So any complete unnamed point counts that the
-// replica has when its volume is first served after the force.
+// replica has when its volume is first served after the force, except the temporary point of a transfer.
 func (s *snapshotManager) isLastState(i *inventory, tv *catalog.Volume, x peer.SnapshotPoint) bool {
 	p := i.replica.place
-	if x.Index != 0 {
+	if x.Index != 0 || bytes.HasPrefix(x.ID[:], []byte(temporaryPrefix)) {
 		return false
 	}
 	// Without a known prefix, the point may come from an attempt to make a snapshot.

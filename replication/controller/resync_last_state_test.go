@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -103,5 +104,23 @@ func TestMoveBetweenPoolsWaitsForResyncUnlessThatFails(t *testing.T) {
 	s.runAll("unsynced v b")
 	if isWaiting("v") {
 		t.Errorf("expected no wait for the failed resync of v, got:\n%s", &s.out)
+	}
+}
+
+func TestForceListsAnUnnamedPointUnlessItIsTheBaseOfATransfer(t *testing.T) {
+	for _, base := range []*transferQueue{nil, {}} {
+		s, tv := forcedVolume(t, peer.InSyncWith(poolID("a.1")))
+		tv.LastServed = 0
+		s.runAll("core a; lead; commit")
+
+		point := peer.SnapshotPoint{ID: s.c.snapshots.pointID(&snapshotJob{base: base}, tv.ID), Size: tv.Size,
+			Complete: true}
+		s.kept.of = map[ids.Pool][]peer.SnapshotPoint{poolID("a.1"): {point}}
+		s.runAll("open a b; commit; opened v; work")
+
+		_, isListed := snapshotIn(s.w.view, tv.ID, point.ID)
+		if want := base == nil; isListed != want {
+			t.Errorf("expected the point to be listed: %t; got %t:\n%s", want, isListed, &s.out)
+		}
 	}
 }

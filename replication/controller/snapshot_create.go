@@ -245,6 +245,11 @@ func (s *snapshotManager) pointID(t *snapshotJob, v ids.Volume) (id ids.ID) {
 	b = binary.BigEndian.AppendUint64(b, s.nextID())
 	sum := sha256.Sum256(b)
 	copy(id[:], sum[:])
+
+	if t.base != nil {
+		copy(id[:], temporaryPrefix)
+	}
+
 	return id
 }
 

@@ -56,6 +56,9 @@ type transfer struct {
 	base     ids.ID // a snapshot point that sender and receiver both have; only the difference is sent
 }
 
+// temporaryPrefix begins the id of each temporaryPoint, so that no later leader takes one for a state that admins need.
+const temporaryPrefix = "base"
+
 // temporaryPoint is a snapshot point that the catalog never lists. It is the base for the incremental transfer of a
 // snapshot, if no newer snapshot can serve as the base.
 type temporaryPoint struct {

@@ -25,7 +25,7 @@ type Disk struct {
 
 // diskWarnings applies the rules of this file.
 func diskWarnings(f Facts) []warning.Warning {
-	return f.applyRules(pathsUnused, disksFailing, disksWearingTogether)
+	return f.applyRules(pathsUnused, disksFailing, disksSlow, disksWearingTogether)
 }
 
 func (d Disk) label(n Node) warning.Disk {

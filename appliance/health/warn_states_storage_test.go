@@ -68,6 +68,7 @@ func poolStates() []troubled {
 				{Name: "sdb", Model: "HD 4000", Serial: "Z1", Pools: []string{"/mnt/disk 1", "/p"},
 					Faults: []string{"its own test says that it fails", "it has replaced 900 bad sectors"}}}}
 		}},
+		{"a slow disk", func(s *site) { s.Controller.SlowPools = []ids.Pool{s.pool(1).ID} }},
 		{"worn disks", func(s *site) { s.wear(90, 120) }},
 		{"disks that wear out together", func(s *site) { s.wear(75, 78); s.volume("vm1", InSync, InSync) }},
 		{"overwritten disks", func(s *site) { s.pool(0).Repaired, s.pool(1).Overwritten = true, "a partition" }},

@@ -49,6 +49,7 @@ type Controller struct {
 	mirrors  map[ids.Volume]*mirrorHandle // mirrors that are open, or are being opened
 	waiting  map[uint64]chan Reply        // by the number of a request: the channel for its Reply
 	request  uint64                       // the number of the last request
+	laggedAt map[ids.Pool]time.Time       // when a mirror has last reported that hosts wait for the disk of a pool
 }
 
 // New starts a Controller that does not lead. Close ends it.
@@ -68,8 +69,9 @@ func New(cfg Config, d Deps) (*Controller, error) {
 	r := &Controller{
 		cfg: cfg, d: d, log: d.Log, start: time.Now(), timer: time.NewTimer(time.Hour),
 		core: NewCore(cfg, d.Self), sessions: make(map[ids.Node]*nodeSession),
-		mirrors: make(map[ids.Volume]*mirrorHandle),
-		waiting: make(map[uint64]chan Reply), notifications: observerQueue{wake: make(chan struct{}, 1)},
+		mirrors:  make(map[ids.Volume]*mirrorHandle),
+		laggedAt: make(map[ids.Pool]time.Time),
+		waiting:  make(map[uint64]chan Reply), notifications: observerQueue{wake: make(chan struct{}, 1)},
 	}
 	r.mirrorProposer = newMirrorProposer(d.Catalog)
 	r.core.measuresSnapshots = d.MeasureSnapshots != nil

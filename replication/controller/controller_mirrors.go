@@ -261,6 +261,8 @@ func (r *Controller) handleNotice(v ids.Volume, h *mirrorHandle, n mirror.Notice
 		r.stepLocked(MemberChanged{Volume: v, Node: n.Node, Epoch: h.epoch, Member: n.Code == mirror.MemberAdded})
 	case mirror.MemberSlow:
 		r.stepLocked(MemberSlow{Volume: v, Node: n.Node, Epoch: h.epoch})
+	case mirror.MemberLags:
+		r.noteLagging(v, n.Node)
 	case mirror.Resumed:
 		r.stepLocked(MirrorHolds{Volume: v, Epoch: h.epoch})
 	case mirror.Scrubbed:

@@ -9,6 +9,7 @@ func (r *Controller) Status() Status {
 	r.updateFollowerView()
 	r.mu.Lock()
 	st := r.core.Status()
+	st.SlowPools = r.slowPools()
 	busy := make([]Mirror, len(st.Volumes))
 	for i := range st.Volumes {
 		r.addTransferProgress(&st.Volumes[i])

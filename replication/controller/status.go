@@ -43,6 +43,8 @@ type Status struct {
 	Leftovers []LeftoverStatus
 	// PoolMoves has those moves between the pools of a node on which the leader works at present.
 	PoolMoves []PoolMoveStatus
+	// SlowPools has the pools whose disks keep hosts waiting, but have not lost their replicas. Controller fills it in.
+	SlowPools []ids.Pool
 }
 
 // VolumeStatus is the state of one volume.

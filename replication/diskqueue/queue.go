@@ -45,7 +45,7 @@ type Queue struct {
 // for all processes, or 0 if that is unknown. This function must not wait for the disk, and may be nil.
 func New(written func() uint64) *Queue {
 	q := &Queue{began: time.Now(), kernel: kernelCounter{read: written},
-		turns: turns{flows: map[flowKey]*flow{}, limit: loadLimit{bytes: firstLimit}}}
+		turns: turns{flows: map[flowKey]*flow{}, mirrored: map[Partners]*load{}, limit: loadLimit{bytes: firstLimit}}}
 	for c := range q.lanes {
 		q.lanes[c].maxLimit, q.lanes[c].limit = maxConcurrency(peer.Class(c)), minConcurrency
 	}
@@ -69,6 +69,8 @@ func (q *Queue) CommandArrived(c *peer.Command) time.Duration {
 	if isHostIO(c) {
 		q.hosts.Add(1)
 		q.lastHost.Store(int64(now))
+	} else {
+		q.turns.background.Add(int64(backgroundLoad(c)))
 	}
 	return now
 }
@@ -84,6 +86,8 @@ func (q *Queue) CommandEnded(c *peer.Command) {
 	}
 	if isHostIO(c) {
 		q.hosts.Add(-1)
+	} else {
+		q.turns.endBackground(backgroundLoad(c))
 	}
 }
 

@@ -50,12 +50,14 @@ type flow struct {
 type Demand struct {
 	flowKey
 	cost int64 // bytes
+	// Partners is for the caller to set, if the command is a host's write.
+	Partners Partners
 }
 
 // DemandOf returns the demand of a command, and false if it is not one that takes turns. The parameter copies says that
 // it is a Zero that has to save old bytes.
 func DemandOf(c *peer.Command, copies bool) (Demand, bool) {
-	d := Demand{flowKey{c.Volume, shortFlow}, leastCost}
+	d := Demand{flowKey: flowKey{c.Volume, shortFlow}, cost: leastCost}
 	switch {
 	case copies:
 		d.kind, d.cost = copyingFlow, max(c.Len, leastCost)
@@ -76,10 +78,13 @@ type Turn struct {
 	flow           *flow
 	cost           int64
 	arrived, began time.Duration
-	explained      time.Duration // turns.explained when it arrived
-	load           int64         // turns.inFlight when it began
-	period         uint64        // loadLimit.period at that time
-	neighbour      *flow         // the result of neighbourOf at that time
+	load           int64  // turns.inFlight when it began
+	period         uint64 // loadLimit.period at that time
+	neighbour      *flow  // the result of neighbourOf at that time
+
+	done          progress      // turns.done when it arrived
+	mirrored      *load         // of the commands with the same Partners
+	mirroredEnded time.Duration // mirrored.ended at that time
 }
 
 // waiter is a command that waits for its turn.
@@ -91,7 +96,8 @@ type waiter struct {
 
 // turns has the commands that use a disk, and those that wait for it.
 type turns struct {
-	waiters atomic.Int64 // changed only with mu held
+	waiters    atomic.Int64 // changed only with mu held
+	background atomic.Int64 // the backgroundLoad of the commands that have arrived, and not ended
 
 	mu       sync.Mutex // guards the fields below
 	flows    map[flowKey]*flow
@@ -104,8 +110,9 @@ type turns struct {
 	latest            ids.Volume    // the volume that has used the disk last
 	latestAt, otherAt time.Duration // when it did, and when another one last did; 0: never
 
-	// explained adds up how long a working disk may have needed for the commands that have ended while it was shared.
-	explained time.Duration
+	done     progress
+	mirrored map[Partners]*load // the load that each set of partners carries, too
+	speed    speedometer
 }
 
 // TryTurn gives a command its turn, unless it has to wait: the caller then calls QueueForTurn. The parameter now is the
@@ -143,7 +150,7 @@ func (q *Queue) QueueForTurn(ctx context.Context, d Demand, begin func(Turn)) {
 	t.admitAndUnlock(now)
 }
 
-// EndTurn is called when a command has ended, and returns how long it has waited because the disk is shared.
+// EndTurn is called when a command has ended, and returns how long it has waited behind others.
 func (q *Queue) EndTurn(turn Turn) peer.DiskWait {
 	if turn.flow == nil {
 		return peer.DiskWait{}
@@ -161,11 +168,7 @@ func (q *Queue) EndTurn(turn Turn) peer.DiskWait {
 	turn.flow.inFlight -= turn.cost
 	t.inFlight -= turn.cost
 
-	var wait peer.DiskWait
-	if isShared {
-		wait = t.excuse(turn, now)
-	}
-
+	wait := t.excuse(turn, now, isShared)
 	t.admitAndUnlock(now)
 
 	return wait
@@ -199,7 +202,13 @@ func (t *turns) arrive(d Demand, now time.Duration) Turn {
 	}
 	t.noteUse(d.volume, now)
 
-	return Turn{flow: f, cost: d.cost, arrived: now, explained: t.explained}
+	mirrored := t.mirrored[d.Partners]
+	if mirrored == nil {
+		mirrored = new(load)
+		t.mirrored[d.Partners] = mirrored
+	}
+
+	return Turn{flow: f, cost: d.cost, arrived: now, done: t.done, mirrored: mirrored, mirroredEnded: mirrored.ended}
 }
 
 func (t *turns) noteUse(v ids.Volume, now time.Duration) {
@@ -236,9 +245,15 @@ func (t *turns) admits(f *flow, now time.Duration) bool {
 }
 
 func (t *turns) start(turn *Turn, now time.Duration) {
+	if t.inFlight == 0 {
+		t.speed.busyAt = now
+	}
+
 	f := turn.flow
 	f.inFlight += turn.cost
 	t.inFlight += turn.cost
+	turn.mirrored.inFlight += timeAtLeastRate(turn.cost)
+
 	if t.heaviest == nil || f.inFlight > t.heaviest.inFlight {
 		t.heaviest = f
 	}

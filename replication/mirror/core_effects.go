@@ -108,6 +108,9 @@ const (
 	// Corrected says that Len bytes, the first at Off, differed from their checksums on Node after a crash, and were
 	// replaced by the intact version of another replica.
 	Corrected
+	// MemberLags says that writes have taken far longer on Node than on the other members for a minute. It stays a
+	// member, because its waits are excused. The notice is repeated each minute.
+	MemberLags
 )
 
 func (n NoticeCode) String() string {
@@ -120,7 +123,7 @@ func (n NoticeCode) String() string {
 		Repaired: "repaired", RepairFailed: "repair failed", Unreadable: "unreadable",
 		ReplicasDiffer: "replicas differ",
 		Scrubbed:       "scrubbed", MemberSlow: "member slow", MemberRestarted: "member restarted",
-		Corrected: "corrected",
+		Corrected: "corrected", MemberLags: "member lags",
 	}
 	if n == 0 || int(n) >= len(names) {
 		return "unknown"

@@ -21,15 +21,17 @@ const (
 )
 
 // writeLatency is what the mirror has measured of a member's writes in the present window of time
-// (Tunables.SlowWindow). A member is charged only with the time that its writes did not spend in shared queues
-// (peer.Response.SharedWait). But it is compared with the whole time of the others, because hosts wait for that anyway.
+// (Tunables.SlowWindow). A member is not charged with the time that its writes have waited for the link, or for load
+// that only its disk has. But it is compared with the whole time of the others, because hosts wait for that anyway.
 type writeLatency struct {
-	n      int           // writes
-	sum    time.Duration // the time that all of them took
-	shared time.Duration // the part of sum that they spent in shared queues
-	late   int           // writes for which the member was charged with Tunables.Slow or more
-	behind int           // writes that waited behind reads (peer.Response.BehindReads)
-	worse  int           // how many windows in a row, up to the last one, the member was far slower than all others
+	n       int           // writes
+	sum     time.Duration // the time that all of them took
+	shared  time.Duration // the part of sum that is excused
+	late    int           // writes for which the member was charged with Tunables.Slow or more
+	behind  int           // writes that waited behind reads (peer.Response.BehindReads)
+	worse   int           // how many windows in a row, up to the last one, the member was far slower than all others
+	lagging int           // the same with its excused waits, since that was last reported
+	disk    diskLatency
 	// wasHigh is the result of isLatencyHigh for the window before.
 	wasHigh bool
 }
@@ -50,7 +52,7 @@ func (s *writeLatency) isSlow(limit time.Duration) bool {
 
 func (s *writeLatency) mean() time.Duration { return s.sum / time.Duration(s.n) }
 
-// charged returns the mean time of the writes outside shared queues.
+// charged returns the mean time of the writes that is not excused.
 func (s *writeLatency) charged() time.Duration { return (s.sum - s.shared) / time.Duration(s.n) }
 
 // isLatencyHigh tells whether the whole time of a member's writes is halfway to being slow, both by the limit and
@@ -84,13 +86,18 @@ func (c *Core) recordWriteLatency(k *call) {
 	if c.members.isSingle() || !c.members.has(i) {
 		return
 	}
+
+	atDisk := max(took-k.Link.Total(), 0)
+	charged := max(atDisk-k.Disk.Excused, 0)
+
 	s := &c.slots[i].latency
 	s.n++
 	s.sum += took
-	s.shared += min(k.SharedWait(), took)
-	if took-k.SharedWait() >= c.t.Slow {
+	s.shared += took - charged
+	if charged >= c.t.Slow {
 		s.late++
 	}
+	s.disk.note(k.Disk, atDisk >= c.t.Slow)
 	if k.BehindReads {
 		s.behind++
 	}
@@ -115,7 +122,7 @@ func (c *Core) beginLatencyWindow() {
 
 	for i := range c.slots {
 		s := &c.slots[i].latency
-		*s = writeLatency{worse: s.worse, wasHigh: high.has(i)}
+		*s = writeLatency{worse: s.worse, lagging: s.lagging, wasHigh: high.has(i)}
 	}
 }
 
@@ -151,6 +158,9 @@ func (c *Core) compareLatencies() {
 			next = max(next, mean)
 		}
 	}
+
+	c.compareDisks(slowest, next)
+
 	far := slowest >= 0 && c.slots[slowest].latency.isSlow(c.t.Slow) &&
 		c.slots[slowest].latency.charged() >= slowFactor*next
 	for i := range c.slots {

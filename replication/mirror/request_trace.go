@@ -120,7 +120,8 @@ func (c *Core) traceAnswer(q *request, k *call) {
 		link.Took += k.Link.Queued
 	}
 	for _, t := range q.traces() {
-		t.RecordAnswer(c.slots[i].node, c.traceNow(), link, iotrace.DiskWait(k.Disk))
+		disk := iotrace.DiskWait{Took: k.Disk.Took, Neighbour: k.Disk.Neighbour}
+		t.RecordAnswer(c.slots[i].node, c.traceNow(), link, disk)
 	}
 }
 

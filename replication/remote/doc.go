@@ -153,8 +153,9 @@
 // replica's flags says that its InSyncRecord comes last: the number of pools (4), and the id of each (16). Bit 3
 // says that the logical block size is 512, and bit 4 that it is 4096. Older releases ignore both.
 //
-// A Write or a Zero that has waited at a shared disk (peer.DiskWait) has sense data with its status GOOD: 7Fh, 0, the
-// wait in nanoseconds (8), and the id of the neighbour or 0 (16). Older releases ignore it.
+// A Write or a Zero that has waited at its disk (peer.DiskWait) has sense data with its status GOOD: 7Fh, 0, the
+// wait in nanoseconds (8), the id of the neighbour or 0 (16), and then Excused (8), Mirrored (8) and PerMB (8). Release
+// 0.8.0 lacks these three fields, and excuses the whole wait. Older releases ignore all of it.
 //
 // # Compressed data
 //

@@ -101,7 +101,7 @@ type Task struct {
 	handler *Handler
 	req     request
 	call    peer.Call
-	sense   [senseLen]byte
+	sense   [max(senseLen, diskWaitLen)]byte
 }
 
 // maxStoredResponses bounds the responses that a handler keeps for FETCH. Only commands of ClassPrompt and ClassOpen
@@ -462,7 +462,7 @@ func (t *Task) fail(err error) {
 		t.handler.log.Debug("command failed", "action", fmt.Sprintf("%#x", uint16(t.req.act)), "err", err)
 	}
 	t.Status = statusCheckCondition
-	t.Sense = encodeSense(&t.sense, err, t.req.act.kind())
+	t.Sense = encodeSense((*[senseLen]byte)(t.sense[:]), err, t.req.act.kind())
 	t.Done(t)
 }
 

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"encoding/binary"
 	"slices"
 	"time"
 
@@ -18,6 +19,10 @@ func (j job) takeTurn() {
 
 	demand, takesTurns := diskqueue.DemandOf(&j.c.Command, copies)
 	if takesTurns {
+		if j.r != nil && j.c.Kind.ChangesData() {
+			demand.Partners = j.r.partners()
+		}
+
 		var hasTurn bool
 		j.turn, hasTurn = j.p.queue.TryTurn(demand, j.began)
 		if !hasTurn {
@@ -27,6 +32,32 @@ func (j job) takeTurn() {
 	}
 
 	j.dispatch()
+}
+
+// endDiskTurn gives the turn of a command back, and returns its wait. Until the disks can be compared, the whole wait
+// at a shared disk is excused.
+func (j job) endDiskTurn() peer.DiskWait {
+	wait := j.p.queue.EndTurn(j.turn)
+	if wait.PerMB == 0 || j.p.formats.mayCompareDisks() {
+		return wait
+	}
+
+	return peer.DiskWait{Took: wait.Took, Neighbour: wait.Neighbour, Excused: wait.Took}
+}
+
+// partners returns the pools of the other members, as far as this replica has them on record. The ids of pools are
+// random, so their sum tells the sets apart.
+func (r *replica) partners() (sum diskqueue.Partners) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	for _, other := range r.others.Others {
+		if isPresent(other) {
+			sum += diskqueue.Partners(binary.BigEndian.Uint64(other.ID.Pool[:]))
+		}
+	}
+
+	return sum
 }
 
 // queueForTurn is a function of its own, so that only a job that waits is moved to the heap.

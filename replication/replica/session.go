@@ -380,7 +380,7 @@ func (j job) end(err error) {
 		j.endTurn()
 	}
 	j.p.queue.CommandEnded(&c.Command)
-	c.Disk = j.p.queue.EndTurn(j.turn)
+	c.Disk = j.endDiskTurn()
 	if err == nil {
 		j.countIO()
 	}

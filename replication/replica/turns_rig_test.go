@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -155,15 +156,28 @@ type turnsSite struct {
 	isOver  atomic.Bool
 	guests  sync.WaitGroup
 
+	isUpgrading atomic.Bool // a node of release 0.8.0 may be in the cluster
+
 	mu      sync.Mutex
 	removed []ids.Node // the members whose removal was proposed
+	// noticedAt has when each mirror has first given each notice about a node.
+	noticedAt map[turnsNotice]time.Time
 }
 
-const turnsVolumeSize = 32 << 20
+type turnsNotice struct {
+	volume ids.Volume
+	node   ids.Node
+	code   mirror.NoticeCode
+}
+
+const (
+	turnsVolumeSize = 32 << 20
+	turnsWindow     = 2 * time.Second // in which the mirrors compare their members
+)
 
 func onTurnsSite(t *testing.T, nodes int, test func(*testing.T, *turnsSite)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &turnsSite{t: t}
+		s := &turnsSite{t: t, noticedAt: map[turnsNotice]time.Time{}}
 		for range nodes {
 			s.addNode()
 		}
@@ -182,7 +196,13 @@ func onTurnsSite(t *testing.T, nodes int, test func(*testing.T, *turnsSite)) {
 			n.store.Close()
 		}
 		time.Sleep(time.Second)
+
+		for _, n := range s.nodes {
+			n.disk.bytes = nil
+		}
 	})
+
+	runtime.GC() // The disks are large, and the next site can use their memory.
 }
 
 func (s *turnsSite) addNode() {
@@ -192,7 +212,7 @@ func (s *turnsSite) addNode() {
 	noErr(s.t, d.Mkdir("/state"))
 
 	store, err := OpenStore(Config{Dir: "/state", Cluster: ids.NewCluster(), Log: slog.New(slog.DiscardHandler),
-		MayWrite: func(int) bool { return true }, disk: d})
+		MayWrite: s.mayWrite, disk: d})
 	noErr(s.t, err)
 	pool, err := store.AddPool("/pool", true)
 	noErr(s.t, err)
@@ -201,6 +221,10 @@ func (s *turnsSite) addNode() {
 
 	s.nodes = append(s.nodes, &turnsNode{catalog.Place{Node: ids.NewNode(), Pool: pool}, d, store,
 		WithTimeout(session, hardLimit)})
+}
+
+func (s *turnsSite) mayWrite(version int) bool {
+	return version < catalog.AutomaticSizesSince || !s.isUpgrading.Load()
 }
 
 func (s *turnsSite) setSpeed(speed diskSpeed) {
@@ -235,11 +259,36 @@ func (s *turnsSite) removals() []ids.Node {
 	return slices.Clone(s.removed)
 }
 
+func (s *turnsSite) note(v ids.Volume, n mirror.Notice) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	key := turnsNotice{v, n.Node, n.Code}
+	if s.noticedAt[key].IsZero() {
+		s.noticedAt[key] = time.Now()
+	}
+}
+
+// noticed returns when the mirrors have first given a notice about a node, the earliest first.
+func (s *turnsSite) noticed(n *turnsNode, code mirror.NoticeCode) (all []time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for key, at := range s.noticedAt {
+		if key.node == n.place.Node && key.code == code {
+			all = append(all, at)
+		}
+	}
+	slices.SortFunc(all, time.Time.Compare)
+
+	return all
+}
+
 // volume makes a volume with replicas on some nodes, of which the first serves it, and fills it.
 func (s *turnsSite) volume(nodes ...*turnsNode) (*mirror.Mirror, ids.Volume) {
 	v := catalog.Volume{ID: ids.NewVolume(), Lineage: ids.NewLineage(), Size: turnsVolumeSize, Region: 4 << 20,
 		Logical: 512, Version: 1}
-	p := mirror.Params{Epoch: 1, Self: nodes[0].place.Node, Tunables: mirror.Tunables{SlowWindow: 2 * time.Second}}
+	p := mirror.Params{Epoch: 1, Self: nodes[0].place.Node, Tunables: mirror.Tunables{SlowWindow: turnsWindow}}
 	for _, n := range nodes {
 		must(s.t, n.session, peer.Command{Kind: peer.Create, Volume: v.ID,
 			Spec: peer.Spec{Volume: v.ID, Pool: n.place.Pool, Lineage: v.Lineage, Size: v.Size, Region: v.Region}})
@@ -249,7 +298,7 @@ func (s *turnsSite) volume(nodes ...*turnsNode) (*mirror.Mirror, ids.Volume) {
 	p.Volume = v
 
 	m, err := mirror.Open(s.t.Context(), mirror.Config{Params: p, Sessions: s, Catalog: s,
-		Log: slog.New(slog.DiscardHandler)})
+		Log: slog.New(slog.DiscardHandler), Notify: func(n mirror.Notice) { s.note(v.ID, n) }})
 	noErr(s.t, err)
 	s.mirrors = append(s.mirrors, m)
 

@@ -88,6 +88,7 @@ func notFollowed() map[warning.Kind]string {
 
 		// These sites cannot raise the warning at will.
 		"snapshot-differs":    "it needs replicas that differ although each fits its checksums",
+		"disk-slow":           "it needs a disk that is overloaded for a minute; disk-failing has the same command",
 		"disk-worn":           smart,
 		"disks-wear-together": smart,
 		"update-failed":       "it needs appliances that update themselves with apt",

@@ -26,7 +26,12 @@ func TestWaitingVolumeLeavesOthersRoomInTheWindow(t *testing.T) {
 
 func TestWaitAtTheDiskReachesTheLeader(t *testing.T) {
 	onSlowLink(t, func(l *slowLink) {
-		for _, want := range []peer.DiskWait{{Took: 70 * ms, Neighbour: ids.Volume{2, 15: 9}}, {}} {
+		for _, want := range []peer.DiskWait{
+			{Took: 70 * ms, Neighbour: ids.Volume{2, 15: 9}, Excused: 30 * ms, Mirrored: 40 * ms, PerMB: 9 * ms},
+			{Took: 70 * ms},
+			{PerMB: 9 * ms},
+			{},
+		} {
 			l.node.mu.Lock()
 			l.node.diskWait = want
 			l.node.mu.Unlock()

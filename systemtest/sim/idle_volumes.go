@@ -2,7 +2,6 @@ package sim
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -30,14 +29,12 @@ const (
 	statEligibilityEnded = "eligibilities that a request has ended"
 	statConfirmedAlone   = "empty reads that were answered while a replica was eligible"
 	statEligibleReverted = "eligible replicas that were reverted"
-	// After a readmission, a former member that has a write which was never acknowledged looks ahead.
-	statDoubtfulRescue = "lost writes that were reported after a readmission"
 )
 
 // idleFaults returns the planted faults that show only in idle runs.
 func idleFaults() []PlantedFault {
 	return []PlantedFault{BreakEligibleWrite, BreakEligibleConfirm, BreakEligibleReverted, BreakEligibleUnflushed,
-		BreakEligibleNever}
+		BreakEligibleNever, BreakDurableWithheld, BreakDurableAlone}
 }
 
 // needsIdleRun tells whether a planted fault shows only in idle runs.
@@ -232,6 +229,27 @@ func (c *Cluster) hidesRevertOfEligible(p *simPool, v *catalog.Volume) bool {
 	return c.mayCommit("readmit-replicas") || knowsEpoch && uint64(was.seq) >= b.MinSeq
 }
 
+// isSettledAfterReads is for a run that has not settled. A mirror keeps some write-intent bits while a replica may be
+// eligible. If that replica was dropped, the mirror learns it only when a host uses the volume.
+func (c *Cluster) isSettledAfterReads() bool {
+	hasRead := false
+
+	for vol := range c.volIDs {
+		v, m := c.committedVolume(vol), c.mirrorOf(vol)
+		if v == nil || m == nil || !m.params.Volume.HasEligibleReplica() ||
+			len(v.Replicas) >= len(m.params.Volume.Replicas) {
+			continue
+		}
+
+		if c.awaitSuccess(op{kind: opRead, vol: vol, n: 1}) != nil {
+			return false
+		}
+		hasRead = true
+	}
+
+	return hasRead && c.w.RunUntil(c.w.Now()+120*time.Second, c.isSettled)
+}
+
 // shutDownInTurn is a last fault, when everything is in sync and quiet. The members of volume 0 stop one after the
 // other. The one that stopped first must then serve it, without the one that stopped last.
 func (c *Cluster) shutDownInTurn() error {
@@ -252,7 +270,6 @@ func (c *Cluster) shutDownInTurn() error {
 		return nil // a replica has moved meanwhile
 	}
 
-	rescues := c.stats[statDoubtfulRescue]
 	first.stop(c.w.Rand.Chance(0.5))
 	if err := c.awaitServedBy(second); err != nil {
 		return err
@@ -267,12 +284,7 @@ func (c *Cluster) shutDownInTurn() error {
 
 	second.start()
 
-	err := c.runUntil("all is in sync after a staggered shutdown", 120*time.Second, c.isSettled)
-	if err == nil && c.stats[statDoubtfulRescue] > rescues {
-		return errors.New("invariant 44: lost writes were reported after the staggered shutdown of idle volumes")
-	}
-
-	return err
+	return c.runUntil("all is in sync after a staggered shutdown", 120*time.Second, c.isSettled)
 }
 
 // awaitServedBy runs the simulation until volume 0 is served with the replica on one node as its only member.

@@ -179,7 +179,7 @@ func (c *Cluster) run() error {
 	}
 	if err := c.runUntilOrForce("all is in sync, answered and clean", 120*time.Second, func() func() bool {
 		return c.isSettled
-	}); err != nil {
+	}); err != nil && !c.isSettledAfterReads() {
 		return err
 	}
 	if err := c.loseBusyWrites(); err != nil {
@@ -195,6 +195,9 @@ func (c *Cluster) run() error {
 		return err
 	}
 	if err := c.shutDownInTurn(); err != nil {
+		return err
+	}
+	if err := c.cutPowerAfterResync(); err != nil {
 		return err
 	}
 	if err := c.finalReads(); err != nil {

@@ -200,3 +200,46 @@ func TestLinuxUpdatesOnlyItsOwnMountOptions(t *testing.T) {
 		}
 	}
 }
+
+func TestLinuxForgetsOnlyUnlistedPortalsWithoutASession(t *testing.T) {
+	for _, kind := range []string{"linux", "libvirt", "samba"} {
+		for file, want := range map[string]string{
+			"dead":       onlyPath,
+			"sessions":   firstPath + secondPath + onlyPath,
+			"recovering": firstPath + secondPath + onlyPath,
+		} {
+			h := newHost(t, kind)
+			h.write("state/records", firstPath+secondPath)
+			h.write("state/"+file, firstPath+secondPath)
+			h.mustSetUp(lun())
+
+			if got := h.read("state/records"); got != want {
+				t.Errorf("%s, with the former portals in %q: got the records %q, want %q", kind, file, got, want)
+			}
+		}
+	}
+}
+
+func TestLinuxStopsWaitingForALoginAtAnUnlistedPortal(t *testing.T) {
+	h := newHost(t, "linux")
+	for _, file := range []string{"records", "under-way", "booting"} {
+		h.write("state/"+file, firstPath)
+	}
+	h.mustSetUp(lun())
+
+	isManual := h.called("192.0.2.1:3260", "-o", "update", "-n", "node.startup", "-v", "manual")
+	if !isManual || h.read("state/booting") != "" {
+		t.Errorf("expected neither this boot nor the next to wait for the portal, got:\n%s", h.read("calls"))
+	}
+}
+
+func TestLinuxKeepsItsFormerPortalIfTheNewOneFails(t *testing.T) {
+	h := newHost(t, "linux")
+	h.write("state/records", firstPath)
+	h.write("state/dead", onlyPath)
+	h.refuses(lun(), "did not appear")
+
+	if got := h.read("state/records"); !strings.Contains(got, firstPath) {
+		t.Errorf("expected the record of %q to stay, got %q", firstPath, got)
+	}
+}

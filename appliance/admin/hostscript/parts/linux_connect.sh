@@ -7,6 +7,8 @@
 
 # include open_iscsi.sh
 
+# include linux_session.sh
+
 # include linux_disk.sh
 
 # include linux_service.sh
@@ -28,6 +30,10 @@ log_in_at_boot() {
 # include linux_login.sh
 END_OF_FILE
   [ "$MULTIPATH" = no ] || await_first_path_at_boot
+
+  # A boot without records skips the unit, and then the shutdown does not log out. With a dead path, its start would
+  # hold mounts back.
+  [ "$has_all_paths" = no ] || systemctl start --no-block "$unit" || warn "the next shutdown may not log out"
 }
 
 # open-iscsi would wait for all paths, and so for a dead node. But it skips the logins that are under way. So one
@@ -73,6 +79,22 @@ END_OF_FILE
   fi
 }
 
+# A record at a portal that is gone, as after a failover to another site, would delay each boot by all its attempts.
+forget_other_portals() {
+  for PATH_PORTAL in $(iscsiadm -m node 2>/dev/null | awk -v target="$TARGET" '$2 == target { print $1 }'); do
+    PATH_PORTAL=${PATH_PORTAL%,*}
+    case " $PORTALS " in *" $PATH_PORTAL "*) continue ;; esac
+    ! is_logged_in "$TARGET" "$PATH_PORTAL" || continue
+
+    # iscsiadm deletes no record while its login is half done.
+    record -o delete 2>/dev/null || set_record node.startup manual
+    echo "This host no longer logs in at $PATH_PORTAL."
+
+    # This boot may still be waiting for that login. The unit has no process once it has ended its logins.
+    if [ "$(systemctl is-active open-iscsi)" = activating ]; then systemctl kill open-iscsi || true; fi
+  done
+}
+
 connect() {
   command -v iscsiadm >/dev/null || fail "install open-iscsi (or iscsi-initiator-utils) first"
   if [ "$MULTIPATH" = yes ] && ! systemctl is-active --quiet multipathd; then
@@ -81,6 +103,7 @@ connect() {
   read_secrets
   set_command_timeout
   set_multipath
+  has_all_paths=yes
   for PATH_PORTAL in $PORTALS; do
     add_record
     set_connection_timers set_record
@@ -93,7 +116,7 @@ connect() {
     if has_session; then
       echo "The session with $PATH_PORTAL keeps its former timers until its next login."
     else
-      log_in || warn "the login at $PATH_PORTAL failed"
+      log_in || { warn "the login at $PATH_PORTAL failed" && has_all_paths=no; }
     fi
     if [ "$AT_BOOT" = yes ]; then
       set_record node.startup automatic
@@ -109,6 +132,7 @@ connect() {
     disk=/dev/disk/by-id/dm-uuid-mpath-$SCSI_ID
     await_disk || fail "multipathd does not take the disk: 'multipath -v3' says why"
   fi
+  forget_other_portals
   [ "$AT_BOOT" = no ] || log_in_at_boot
   echo "$NAME is $disk."
 }

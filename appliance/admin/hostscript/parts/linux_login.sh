@@ -5,13 +5,9 @@
 set -f
 target=$1 goal=${2:-all}
 
-# has_session PORTAL counts a session that iscsid is restoring, but no first login that is still under way.
-has_session() {
-  iscsiadm -m session -P 1 2>/dev/null | awk -v target="$target" '
-    $1 == "Target:" { ours = $2 == target }
-    /Persistent Portal:/ { split($3, portal, ",") }
-    /Session State: (LOGGED_IN|REOPEN)/ && ours { print portal[1] }' | grep -qxF "$1"
-}
+# include linux_session.sh
+
+has_session() { is_logged_in "$target" "$1"; }
 
 # is_wanted PORTAL fails once an admin has deleted the record, which is status 21, or has made its login manual.
 is_wanted() {

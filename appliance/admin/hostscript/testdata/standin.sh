@@ -5,6 +5,7 @@
 #   dead        the portals that give no session
 #   under-way   the portals at which iscsid is still trying its first login
 #   recovering  the portals whose sessions iscsid is restoring
+#   booting     open-iscsi's unit still waits for its logins
 #   refusal     the exit status of each login, or what the start of a pool prints
 #   manual      the records have node.startup = manual
 #   late        how many attempts to reach the storage still fail
@@ -171,7 +172,9 @@ case $call in
     has records "$portal" || exit 21
     [ -e manual ] && echo 'node.startup = manual' || echo 'node.startup = automatic' ;;
   "iscsiadm -m node -T $TARGET -p $portal -o new") add records "$portal" ;;
-  "iscsiadm -m node -T $TARGET -p $portal -o delete") remove records "$portal" ;;
+  "iscsiadm -m node -T $TARGET -p $portal -o delete")
+    ! has under-way "$portal" || exit 15
+    remove records "$portal" ;;
   "iscsiadm -m node -T $TARGET -p $portal -o update -n "*) has records "$portal" ;;
   "iscsiadm -m node -T $TARGET -o update -n "*) [ -e records ] ;;
   "iscsiadm -m node -T $TARGET -p $portal --login")
@@ -188,6 +191,9 @@ case $call in
   "iscsiadm -m node -T $TARGET "*--rescan) [ -e sessions ] ;;
   "multipath -a $SCSI_ID") mkdir -p "$ROOT/dev/disk/by-id" && : >"$ROOT/dev/disk/by-id/dm-uuid-mpath-$SCSI_ID" ;;
   'systemctl is-active --quiet '*) has services "$3" ;;
+  'systemctl is-active open-iscsi') [ -e booting ] && echo activating || echo active ;;
+  'systemctl kill open-iscsi') rm booting ;;
+  'systemctl start --no-block open-iscsi') ;;
   'mount -t nfs -o '*) add "$ROOT/proc/mounts" "$5 $6 nfs" ;;
 
   # An activation that fails is only a warning (pve-storage: storage_info in PVE/Storage.pm), and an iSCSI storage is

@@ -38,6 +38,12 @@ has() {
 
 people() { pmsapp-people "$@" <<<"${password:-secret of ${2:-}}"; }
 
+# acls PERSON ARGUMENTS runs smbcacls in the common folder.
+acls() { smbcacls -s /dev/null //127.0.0.1/common -U "$1%secret of $1" "${@:2}"; }
+
+# shellcheck source=/dev/null
+. /host/file_server_office.sh
+
 first_people() {
 	head -c 3M /dev/urandom >large
 	echo 'Dear Bob' >letter
@@ -66,6 +72,10 @@ bad_input() {
 	refused 'nobody has' people set smb-timemachine --password
 	refused 'nobody has' people remove carl
 	refused 'number of days' people empty-bins
+	refused 'no part such as' people empty-bins 30 --size 20
+	refused 'no option' people remove anna --reset
+	password=$'$ANSIBLE_VAULT;1.1;AES256\n6162' refused 'decrypt it first' people set anna --password
+	has anna anna letter letter
 	works cmp accounts /srv/files/server/passwd
 }
 
@@ -80,8 +90,6 @@ only_people_get_in() {
 }
 
 common_folder_has_acls() {
-	acls() { smbcacls -s /dev/null //127.0.0.1/common -U "$1%secret of $1" "${@:2}"; }
-
 	works smb anna common 'mkdir plans; put letter plans/shared; put letter plans/private'
 	works smb bob common 'put letter plans/shared; put letter plans/new; rename plans/new plans/answer'
 	has anna common plans/answer letter
@@ -98,7 +106,7 @@ common_folder_has_acls() {
 
 bin_keeps_deleted_files() {
 	works smb bob common 'del plans/shared'
-	has bob bob 'Recycle Bin/common/plans/shared' letter
+	has bob common 'Recycle Bin/bob/plans/shared' letter
 
 	works smb anna anna 'put letter draft; del draft; put letter draft; del draft'
 	works systemctl start pmsapp-empty-bins.service
@@ -159,7 +167,8 @@ is_announced() {
 
 second_run_changes_nothing() {
 	state() {
-		find /etc /usr/local /srv/files/server -type f ! -name '*.tdb' ! -path '*/msg.sock/*' -exec cksum {} + | sort
+		find /etc /usr/local /srv/files/server -type f ! -name '*.tdb' ! -path '*/msg.sock/*' ! -name in-bins \
+			-exec cksum {} + | sort
 		systemctl show --property MainPID smbd avahi-daemon wsdd2
 	}
 
@@ -226,7 +235,7 @@ bin_expires() {
 		works systemctl start pmsapp-empty-bins.service
 	done
 
-	prints '^$' find /srv/files/homes -path '*/Recycle Bin/*' -type f
+	prints '^$' find /srv/files/homes /srv/files/common -path '*/Recycle Bin/*' -type f
 	has anna anna large /host/large
 
 	# The days begin when a folder is dragged into the bin, however old its files are.

@@ -41,7 +41,7 @@ type fileServer struct {
 
 func newFileServer(c *cluster, img image, n int) fileServer {
 	s := fileServer{c: c, nodeMachine: &nodeMachine{machine: prepareMachine(c.t, n, fileServerInit), img: img, n: n}}
-	sh(c.t, "cp file_server_checks.sh %s/checks.sh", s.shared)
+	sh(c.t, "cp file_server_checks.sh %[1]s/checks.sh; cp file_server_office.sh %[1]s", s.shared)
 	switchOn(s.nodeMachine)
 
 	return s
@@ -69,11 +69,11 @@ func (s fileServer) saveScript(volume, kind string) {
 }
 
 // setUp runs a volume's script, and returns its output.
-func (s fileServer) setUp(volume, kind string) string {
+func (s fileServer) setUp(volume, kind string, arguments ...string) string {
 	s.t.Helper()
 	s.saveScript(volume, kind)
 
-	output := s.run(nodeLimit, "sh /host/setup.sh || { journalctl -n 40; false; }")
+	output := s.run(nodeLimit, "sh /host/setup.sh %s || { journalctl -n 40; false; }", strings.Join(arguments, " "))
 	if strings.Contains(output, "Warning") {
 		s.t.Errorf("expected no warning from the script of %s, got: %s", volume, output)
 	}
@@ -142,6 +142,9 @@ func (s fileServer) expectInExplorer(name string) {
 			"http://schemas.xmlsoap.org/ws/" + action + "</wsa:Action><wsa:MessageID>urn:uuid:1</wsa:MessageID>" +
 			"</soap:Header><soap:Body>" + body + "</soap:Body></soap:Envelope>"
 	}
+
+	// wsdd2 opens its port, 0x0E76, only after systemd has reported its start.
+	s.wait("wsdd2 to listen", nodeLimit, "grep -q ':0E76 ' /proc/net/udp && grep -q ':0E76 ' /proc/net/tcp")
 
 	conn, err := net.Dial("udp", s.address+":3702")
 	testsite.Must(s.t, err)

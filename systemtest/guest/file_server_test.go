@@ -2,12 +2,13 @@ package guest
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 )
 
 // TestGuestServesAnOfficeBySMB follows docs/OFFICE.md with Debian's Samba. A boot is slow, so one server lives through
-// all steps. Those that run in the guest are in file_server_checks.sh.
+// all steps. Those that run in the guest are in file_server_checks.sh and file_server_office.sh.
 func TestGuestServesAnOfficeBySMB(t *testing.T) {
 	t.Parallel()
 
@@ -27,6 +28,9 @@ func TestGuestServesAnOfficeBySMB(t *testing.T) {
 		"quota_stops_only_its_person", "time_machine_has_a_limit", "removal_ends_access_and_keeps_files",
 		"is_announced", "second_run_changes_nothing")
 	s.expectInExplorer("GUEST1")
+	s.check("saves_take_the_quota_of_one_copy 500", "files_follow_their_folder", "archive_of_a_mac_is_taken",
+		"restricted_files_stay_so_through_the_bin", "owner_reaches_what_others_delete", "bin_has_a_size",
+		"bin_takes_a_name_like_its_own", "office_moves_in", "files_of_a_leaver_are_handed_over")
 
 	isSameServer := "is_same_server " + regexp.MustCompile(`S-1-5-21[-0-9]+`).FindString(s.do("net getlocalsid"))
 	c.Insist("snapshot create files --name monday")
@@ -41,7 +45,7 @@ func TestGuestServesAnOfficeBySMB(t *testing.T) {
 	s.check(isSameServer)
 
 	next := s.moveToBackup()
-	next.check(isSameServer, "is_announced")
+	next.check(isSameServer, "is_announced", "ids_are_new gina")
 	next.expectInExplorer("GUEST1")
 	next.grow("restored")
 	next.check("bin_expires")
@@ -81,6 +85,8 @@ func (s fileServer) copyThroughFailover() {
 		local.longest(began).Round(time.Millisecond))
 	s.do("/host/inside recorded -dir /mnt -least $(od -An -tu8 /run/smb); umount /mnt")
 
+	s.check("office_works_on")
+
 	back()
 	s.c.AwaitHealthy()
 }
@@ -108,16 +114,15 @@ done`)
 	s.check("has anna anna last /host/large", "has anna anna film film")
 }
 
-// rollBack shows that the accounts go back with the files.
+// rollBack shows that the files go back, and the accounts do not.
 func (s fileServer) rollBack() {
-	s.check("works people add erik --quota 1G", "works people remove bob")
+	s.check("lock_attacker_out")
 	s.shutDown()
 	s.c.Insist("snapshot rollback files monday --yes")
 
 	switchOn(s.nodeMachine)
 	s.awaitSamba()
-	s.check("refused LOGON_FAILURE smb erik erik ls", "refused 'no such user' id erik",
-		"refused NOT_FOUND smb anna anna 'get last got'")
+	s.check("ended_access_stays_ended", "refused NOT_FOUND smb anna anna 'get last got'", "office_works_on")
 }
 
 // moveToBackup returns a new guest, which serves the restored volume with multipath.
@@ -126,7 +131,7 @@ func (s fileServer) moveToBackup() fileServer {
 	switchOff(s.nodeMachine)
 
 	next := newFileServer(s.c, s.img, 2)
-	sh(s.t, "cp %[1]s/setup.sh %[1]s/large %[1]s/letter %s", s.shared, next.shared)
+	sh(s.t, "cp %[1]s/setup.sh %[1]s/large %[1]s/letter %[1]s/ids-of-erik %s", s.shared, next.shared)
 	next.check("refused 'files admits iqn.2026-11.example:guest1' sh /host/setup.sh")
 
 	s.c.Insist("backup restore files latest --as restored")
@@ -135,7 +140,17 @@ func (s fileServer) moveToBackup() fileServer {
 	s.c.Insist("lun export restored --change --yes" + next.admission())
 
 	next.do("modprobe dm-multipath; systemctl start multipathd")
-	next.setUp("restored", "samba")
+	next.saveScript("restored", "samba")
+	next.check("copy_serves_nobody")
+
+	output := next.setUp("restored", "samba", "--name", "trial")
+	if !strings.Contains(output, "accounts on the volume were last changed on") {
+		s.t.Errorf("expected the script to say how old the accounts are, got: %s", output)
+	}
+
+	next.expectInExplorer("TRIAL")
+	next.check("has anna common plans/private /host/letter")
+	next.setUp("restored", "samba", "--name", "guest1")
 
 	return next
 }

@@ -141,7 +141,7 @@ var absolutePath = regexp.MustCompile(
 	`(?m)(?:^|[ =<>"'])(/(?:etc|usr|mnt|srv|var|s?bin|proc|sys|dev|vmfs|run|tmp|opt))/\w*`)
 
 // setUp runs the host's script for a storage, with all its paths moved below the host's root.
-func (h *host) setUp(s Storage) (output string, err error) {
+func (h *host) setUp(s Storage, arguments ...string) (output string, err error) {
 	h.write("script", absolutePath.ReplaceAllStringFunc(textOf(scriptFor(h.T, h.kind, s)), func(m string) string {
 		before, path, _ := strings.Cut(m, "/")
 		if slices.Contains([]string{"dev/null", "dev/zero", "dev/tty"}, path) {
@@ -149,7 +149,7 @@ func (h *host) setUp(s Storage) (output string, err error) {
 		}
 		return before + h.root + "/" + path
 	}))
-	return h.run("script")
+	return h.run("script", arguments...)
 }
 
 // run runs a file of the host, without a terminal, and waits for its background jobs.

@@ -56,6 +56,10 @@ func windowsCases() []windowsCase {
 		return windowsCase{name: name, storage: lun(), facts: strings.Fields("ordered " + facts), first: connected,
 			boot: did(boot...)}
 	}
+	badSecret := func(fact string) windowsCase {
+		return windowsCase{name: fact, storage: lun(withCHAP), facts: []string{fact},
+			first: windowsRun{slices.Concat(policy, timers), "decrypt it"}, second: windowsRun{Error: "decrypt it"}}
+	}
 	hourLate := func(name, facts string, boot windowsRun, logged ...string) windowsCase {
 		return windowsCase{name: name, storage: lun(), facts: strings.Fields(facts), first: connected, boot: boot,
 			logged: logged}
@@ -95,6 +99,10 @@ func windowsCases() []windowsCase {
 			first: did(policy, timers, []string{`registry Services\Disk\TimeOutValue 315`}, one, task)},
 		{name: "CHAP", storage: lun(twoPaths, withCHAP), boot: did(guest),
 			first: did(policy, install, mpio, first, chap, second, chap, task)},
+		{name: "a secret with its line end", storage: lun(withCHAP), facts: []string{"saved-secret"}, boot: did(guest),
+			first: did(policy, timers, one, chap, task)},
+		badSecret("encrypted-secret"),
+		badSecret("two-lines"),
 		{name: "MPIO needs a restart", storage: lun(twoPaths), facts: []string{"restart"}, boot: did(guest),
 			first:  windowsRun{slices.Concat(policy, install), "Restart Windows"},
 			second: did(mpio, first, second, task)},

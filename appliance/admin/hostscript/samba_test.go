@@ -31,7 +31,7 @@ func (h *host) becomeDebianGuest() {
 	must(h.T, os.Symlink(program(h.T, "ls"), h.path("bin/ls")))
 
 	for name := range strings.FieldsSeq("id uname dpkg-query apt-get cmp mkfs.xfs blkid mountpoint mount pdbedit " +
-		"testparm xfs_io chgrp setfattr xfs_growfs sync") {
+		"testparm xfs_io chown setfattr xfs_growfs sync umount pmsapp-people") {
 		must(h.T, os.Symlink(standin, h.path("bin/"+name)))
 	}
 }

@@ -44,6 +44,11 @@ type LUN struct {
 	SeveralWriters bool
 	ReadOnly       bool
 	Snapshot       bool // the host needs it only for a while, so nothing waits for it at boot
+
+	// IsCopy says that the volume is a clone, or was restored beside an original that may still be in use.
+	IsCopy bool
+	// Replaced has the NAA designators of the deleted volumes whose place this one has taken.
+	Replaced [][]byte
 }
 
 // MaxWindowsSecret is the length in bytes of the longest CHAP secret that Windows' initiator takes.

@@ -29,6 +29,12 @@ func variables(s Storage, initiator hosttimers.Initiator) []variable {
 	for _, p := range l.usedPortals() {
 		portals, addresses = append(portals, p.String()), append(addresses, p.Addr().String())
 	}
+
+	var replaced []string
+	for _, naa := range l.Replaced {
+		replaced = append(replaced, udevID(naa))
+	}
+
 	return append(all, []variable{
 		{"TARGET", l.Target},
 		{"LUN", fmt.Sprint(l.Number)},
@@ -37,7 +43,9 @@ func variables(s Storage, initiator hosttimers.Initiator) []variable {
 		{"PORT", fmt.Sprint(l.Portals[0].Port())},
 		{"MULTIPATH", yesNo(l.needsMultipath())},
 		{"SERIAL", l.Serial},
-		{"SCSI_ID", "3" + hex.EncodeToString(l.NAA)}, // as udev's scsi_id writes a designator of type 3, NAA
+		{"SCSI_ID", udevID(l.NAA)},
+		{"IS_COPY", yesNo(l.IsCopy)},
+		{"REPLACED_IDS", strings.Join(replaced, " ")},
 		{"CHAP_USER", l.CHAPUser},
 		{"MUTUAL_USER", l.MutualUser},
 		{"INITIATORS", strings.Join(l.Initiators, " ")},
@@ -57,6 +65,9 @@ func variables(s Storage, initiator hosttimers.Initiator) []variable {
 		{"REQUEST_TIMEOUT", seconds(hosttimers.WindowsRequest(s.Hold))},
 	}...)
 }
+
+// udevID returns a designator of type 3, NAA, as udev's scsi_id writes it.
+func udevID(naa []byte) string { return "3" + hex.EncodeToString(naa) }
 
 // seconds returns "" for zero, which makes a script leave the timer alone.
 func seconds(d time.Duration) string {

@@ -32,6 +32,9 @@ func (b *Backend) Connection(st *catalog.State, v catalog.Volume, q api.HostScri
 		if err != nil {
 			return nil, err
 		}
+
+		a.lun.IsCopy, a.lun.Replaced = originOf(st, v)
+
 		return b.connection(st, a, v, v.ID, q.Host)
 	}
 	_, x, err := b.DiskSnapshotNamed(v.Name, q.Snapshot)

@@ -8,6 +8,12 @@ function Read-Secret([string]$User, [string]$Variable) {
         $typed = Read-Host -AsSecureString "CHAP secret of $User"
         $secret = [Net.NetworkCredential]::new('', $typed).Password
     }
+
+    # The first line of an encrypted file is a header that everybody knows.
+    $secret = $secret -replace '^\uFEFF|[\r\n]\s*$'
+    if ($secret -cmatch '\n|^(\$ANSIBLE_VAULT;|-----BEGIN |age-encryption\.org/)') {
+        throw "The secret of $User must be one line without other text. If it is encrypted, decrypt it first."
+    }
     $secret
 }
 

@@ -1,24 +1,7 @@
 # shellcheck shell=sh
 # include linux_connect.sh
 
-# The place is the same in each guest and for each volume, because the configuration on the volume names it.
-root=/srv/files
-server=$root/server
-
-# put_file FILE MODE saves its input. A full disk or a crash leaves the old file or the new one.
-put_file() {
-  mkdir -p "${1%/*}"
-  cat >"$1.pmsapp"
-  chmod "$2" "$1.pmsapp"
-  sync "$1.pmsapp"
-  mv "$1.pmsapp" "$1"
-}
-
-# edit_file FILE EXPRESSION changes a file with sed.
-edit_file() {
-  text=$(sed -E "$2" "$1")
-  printf '%s\n' "$text" | put_file "$1" 644
-}
+# include samba_files.sh
 
 install_packages() {
   missing=
@@ -35,11 +18,35 @@ install_packages() {
 
 # include samba_volume.sh
 
+# include samba_copy.sh
+
 # include samba_server.sh
+
+install_programs() {
+  put_file /usr/local/sbin/pmsapp-people 755 <<'END_OF_PROGRAM'
+# include samba_people.sh
+END_OF_PROGRAM
+  put_file "${programs:?}/SambaFiles.pm" 644 <<'END_OF_PROGRAM'
+# include SambaFiles.pm
+END_OF_PROGRAM
+  put_file "$programs/SambaACL.pm" 644 <<'END_OF_PROGRAM'
+# include SambaACL.pm
+END_OF_PROGRAM
+  put_file "$programs/samba_bins.pl" 644 <<'END_OF_PROGRAM'
+# include samba_bins.pl
+END_OF_PROGRAM
+  put_file "$programs/samba_own.pl" 644 <<'END_OF_PROGRAM'
+# include samba_own.pl
+END_OF_PROGRAM
+  put_file "$programs/samba_password.pl" 644 <<'END_OF_PROGRAM'
+# include samba_password.pl
+END_OF_PROGRAM
+}
 
 main() {
   umask 022
-  PATH=$PATH:/usr/sbin # After "su" without a dash, root lacks it.
+  PATH=$PATH:/usr/sbin:/usr/local/sbin # After "su" without a dash, root lacks these.
+  read_arguments "$@"
   [ "$(id -u)" = 0 ] || fail "run the script as root"
   command -v apt-get >/dev/null || fail "this script is for Debian 13"
   refuse_other_samba
@@ -48,18 +55,18 @@ main() {
   install_packages open-iscsi xfsprogs attr
   refuse_other_initiator
   connect
+  mountpoint -q "${root:?}" || format_if_blank
+  refuse_copy
   mount_volume
-  [ -e "$server/smb.conf" ] || create_server
+  [ -e "${server:?}/smb.conf" ] || create_server
   refuse_same_accounts
 
   install_packages samba libnss-extrausers avahi-daemon wsdd2
-  put_file /usr/local/sbin/pmsapp-people 755 <<'END_OF_FILE'
-# include samba_people.sh
-END_OF_FILE
+  install_programs
   start_server
   sync
 
   echo "To add a person: pmsapp-people add NAME --quota 50G"
 }
 
-main
+main "$@"

@@ -18,27 +18,11 @@ refuse_same_accounts() {
   done
 }
 
-# Samba would give everybody full control of the common folder, so that anyone could lock all others out. This ACL lets
-# all people change files, and only the creator of a file or folder its permissions. It is a security descriptor
-# (MS-DTYP 2.4.6) in version 1 of Samba's attribute, because the tool that writes these comes with a domain controller.
-set_common_acl() {
-  header=0100010000000200010004901c0000002c000000000000003c000000
-  unix_root=01020000000000160100000000000000    # S-1-22-1-0
-  all_people=01020000000000160200000070110100   # S-1-22-2-70000
-  creator=010100000000000300000000              # S-1-3-0
-  two_entries=0200340002000000 modify=00031800bf011300 inherit_full_control=000b1400ff011f00
-
-  acl=$two_entries$modify$all_people$inherit_full_control$creator
-  setfattr --name security.NTACL --value "0x$header$unix_root$all_people$acl" "${root:?}/common"
-}
-
 # smb.conf comes last, so the next run completes an interrupted one. From then on the file is the admin's.
 create_server() {
-  mkdir -p "$server/private" "$server/state" "$root/homes" "$root/timemachine" "$root/common"
+  mkdir -p "$server/private" "$server/state" "${root:?}/homes" "$root/timemachine" "$root/common"
   chmod 700 "$server/private"
-  chgrp 70000 "$root/common"
-  chmod 2770 "$root/common"
-  set_common_acl
+  reset_common
 
   # The ids lie above those that Debian and systemd hand out.
   [ -e "$server/group" ] || echo 'smb-people:*:70000:' | put_file "$server/group" 644
@@ -51,7 +35,6 @@ create_server() {
 END_OF_FILE
 }
 
-# Samba gets a local copy of the accounts, so that root can still log in while the volume does not answer.
 require_volume() {
   put_file "$requirement" 644 <<END_OF_FILE
 [Unit]
@@ -60,7 +43,8 @@ After=srv-files.mount
 Wants=wsdd2.service
 
 [Service]
-ExecStartPre=install -m 644 $server/passwd $server/group /var/lib/extrausers
+ExecStartPre=/usr/local/sbin/pmsapp-people before-start $SCSI_ID
+ExecStopPost=-/usr/local/sbin/pmsapp-people keep-accounts
 TimeoutStartSec=infinity
 Restart=on-failure
 END_OF_FILE
@@ -86,7 +70,7 @@ point_samba_to_volume() {
 
 # Explorer hears the name from wsdd2, which asks Samba for it. Finder hears it from Avahi.
 announce_name() {
-  server_name=$(testparm --suppress-prompt --parameter-name 'netbios name' 2>/dev/null | awk '{ print tolower($1) }')
+  server_name=$(present_name)
   [ -n "$server_name" ] || fail "Samba cannot read its configuration: 'testparm' says why"
   ! grep -qxF "host-name=$server_name" /etc/avahi/avahi-daemon.conf || return 0
 
@@ -94,19 +78,25 @@ announce_name() {
   systemctl restart avahi-daemon.service
 }
 
-empty_bins_daily() {
+# Each run also copies the accounts, because people can change their own passwords.
+empty_bins_each_minute() {
   put_file /etc/systemd/system/pmsapp-empty-bins.service 644 <<END_OF_FILE
 [Unit]
 Description=Delete old files from the recycle bins
 ConditionPathIsMountPoint=$root
+StartLimitIntervalSec=0
 
 [Service]
 Type=oneshot
-ExecStart=/usr/local/sbin/pmsapp-people empty-bins 30
+LogLevelMax=notice
+SyslogLevel=warning
+ExecStartPre=-/usr/local/sbin/pmsapp-people keep-accounts
+ExecStart=/usr/local/sbin/pmsapp-people empty-bins 30 --size 20%%
 END_OF_FILE
   put_file /etc/systemd/system/pmsapp-empty-bins.timer 644 <<'END_OF_FILE'
 [Timer]
-OnCalendar=daily
+OnCalendar=minutely
+AccuracySec=5
 
 [Install]
 WantedBy=timers.target
@@ -114,11 +104,17 @@ END_OF_FILE
 }
 
 start_server() {
+  # Our steps at a stop are not for the Samba that Debian has started.
+  [ -e "$requirement" ] || systemctl stop smbd.service
   require_volume
-  empty_bins_daily
+  empty_bins_each_minute
   systemctl daemon-reload
 
   point_samba_to_volume
+  former_config=$(cat "$server/smb.conf")
+  pmsapp-people before-start "$SCSI_ID"
+  [ "$former_config" = "$(cat "$server/smb.conf")" ] || systemctl stop smbd.service
+
   announce_name
   systemctl enable --quiet --now smbd.service pmsapp-empty-bins.timer ||
     fail "Samba has not started: see 'journalctl -u smbd'"

@@ -1,8 +1,8 @@
 # shellcheck shell=sh
 label=pmsapp-smb
 # With wsync, new names are durable before a client hears of them. A boot waits for the volume without a limit.
-options=uquota,pquota,wsync,noatime,nosuid,nodev,_netdev,nofail
-options=$options,x-systemd.device-timeout=0,x-systemd.mount-timeout=0
+xfs_options=uquota,pquota,wsync,noatime,nosuid,nodev
+options=$xfs_options,_netdev,nofail,x-systemd.device-timeout=0,x-systemd.mount-timeout=0
 
 # Two guests would destroy XFS, which does not notice a second mount. Only the cluster keeps the other one out.
 refuse_other_initiator() {
@@ -12,13 +12,15 @@ refuse_other_initiator() {
       "off, admit this one in its place, and print the script again. The manual's page OFFICE says how"
 }
 
+is_in_fstab() { grep -qF "$SCSI_ID ${root:?} " /etc/fstab; }
+
 # A line of ours in /etc/fstab may be replaced while it is not mounted, because a restored volume is another disk.
 refuse_other_volume() {
   other=$(awk -v at="${root:?}" -v ours="$options" '$1 !~ /^#/ && $2 == at && $4 != ours { print $1 }' /etc/fstab)
   [ -z "$other" ] || fail "/etc/fstab has $other at $root already"
 
   if mountpoint -q "$root"; then
-    grep -qF "$SCSI_ID $root " /etc/fstab || fail "another disk is mounted at $root: use a new guest for $NAME"
+    is_in_fstab || fail "another disk is mounted at $root: use a new guest for $NAME"
   elif [ -d "$root" ] && [ -n "$(ls -A "$root")" ]; then
     fail "$root has files, which the volume would hide: move them away"
   fi
@@ -38,7 +40,6 @@ format_if_blank() {
 
 mount_volume() {
   if ! mountpoint -q "$root"; then
-    format_if_blank
     mkdir -p "$root"
     xfs_io -r -c 'chattr +i' "$root" || warn "root can write to $root while the volume is not mounted"
   fi

@@ -13,6 +13,19 @@ ask_secret() {
   printf '%s' "$typed"
 }
 
+# secret_line TEXT USER prints a secret without the byte order mark and the line end of its file. Like pmsapp, it
+# refuses a further line, and the header of an encrypted file. Blanks stay, because the REST API allows them.
+secret_line() {
+  line=$(printf '%s\n' "${1#"$(printf '\357\273\277')"}" | awk 'NR == 1 || /[^ \t\r]/ { sub(/\r+$/, ""); print }')
+  case $line in
+    *'
+'* | "\$ANSIBLE_VAULT;"* | '-----BEGIN '* | age-encryption.org/*)
+      fail "the secret of $2 must be one line without other text; if it is encrypted, decrypt it first" ;;
+    [[:space:]]* | *[[:space:]]) printf 'Note: the secret of %s has a blank at an end\n' "$2" >&2 ;;
+  esac
+  printf '%s' "$line"
+}
+
 read_secrets() {
   SECRET=${PMSAPP_CHAP_SECRET:-} MUTUAL_SECRET=${PMSAPP_MUTUAL_SECRET:-}
   if [ -n "$CHAP_USER" ] && [ -z "$SECRET" ]; then
@@ -21,4 +34,7 @@ read_secrets() {
   if [ -n "$MUTUAL_USER" ] && [ -z "$MUTUAL_SECRET" ]; then
     MUTUAL_SECRET=$(ask_secret "$MUTUAL_USER" PMSAPP_MUTUAL_SECRET)
   fi
+
+  [ -z "$CHAP_USER" ] || SECRET=$(secret_line "$SECRET" "$CHAP_USER")
+  [ -z "$MUTUAL_USER" ] || MUTUAL_SECRET=$(secret_line "$MUTUAL_SECRET" "$MUTUAL_USER")
 }

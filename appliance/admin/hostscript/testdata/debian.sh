@@ -1,6 +1,7 @@
 #!/bin/sh
 # Stands in for the further commands of a Debian guest that becomes a file server, in the same way as standin.sh. The
-# file "label" in $ROOT/state has the label of the LUN's file system.
+# file "label" in $ROOT/state has the label of the LUN's file system, and the folder "server" there has the files of a
+# server that the LUN contains.
 set -eu
 program=${0##*/}
 { printf '%s\037' "$program" "$@" && echo; } >>"$ROOT/calls"
@@ -15,9 +16,12 @@ case "$program $*" in
   'mkfs.xfs '*) echo XFSB >content && echo "$4" >label ;;
   'blkid --probe '*) cat label ;;
   'mountpoint -q '*) [ -e mounted ] ;;
-  'mount '*) : >mounted ;;
+  'mount -o '*) [ ! -e server ] || cp -r server "$4" ;;
+  'mount '*) : >mounted && { [ ! -e server ] || cp -r server "$1"; } ;;
+  'umount '*) rm -rf "${1:?}/server" ;;
   'pdbedit --list') cat samba-users ;;
   'testparm '*) sed -n 's/^ *netbios name = //p' "$ROOT/srv/files/server/smb.conf" ;;
-  'apt-get update' | 'xfs_io '* | 'chgrp '* | 'setfattr '* | 'xfs_growfs '* | 'sync'*) ;;
+  'apt-get update' | 'xfs_io '* | 'chown '* | 'setfattr '* | 'xfs_growfs '* | 'sync'*) ;;
+  'pmsapp-people before-start '*) ;;
   *) echo "$program $*" >>"$ROOT/unknown" && exit 2 ;;
 esac

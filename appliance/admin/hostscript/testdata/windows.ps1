@@ -204,7 +204,13 @@ function Invoke-Run([string]$File, [hashtable]$Arguments = @{}) {
     @{ Calls = @($win.Calls); Error = $failure }
 }
 
+$chapSecret = $env:PMSAPP_CHAP_SECRET
 $results = foreach ($case in Get-Content -Raw $Cases | ConvertFrom-Json) {
+    $env:PMSAPP_CHAP_SECRET = $chapSecret
+    if ('encrypted-secret' -in $case.Facts) { $env:PMSAPP_CHAP_SECRET = '$ANSIBLE_VAULT;1.1;AES256' }
+    if ('two-lines' -in $case.Facts) { $env:PMSAPP_CHAP_SECRET += "`nuser=anna" }
+    if ('saved-secret' -in $case.Facts) { $env:PMSAPP_CHAP_SECRET += "`r`n" }
+
     $global:win = @{ Facts = $case.Facts; Policy = 'OnlineAll'; MPIO = 'Available'; Claims = @('Vendor 8'); Late = 0
         MoreRoles = @()
         Portals = @(); Sessions = @(); Registry = @{ MaxRequestHoldTime = 60; TimeOutValue = 120; PDORemovePeriod = 20 }

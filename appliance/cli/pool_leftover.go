@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 type poolLeftoverCmds struct {
@@ -83,7 +84,7 @@ func (cmd poolLeftoverDeleteCmd) choose(all []api.Leftover) (api.Leftover, error
 
 	all = slices.DeleteFunc(all, func(l api.Leftover) bool {
 		isOfVolume := cmd.Volume == l.Volume || cmd.Volume == l.VolumeID
-		isInPool := cmd.Pool == "" || cmd.Pool == l.Pool || cmd.Pool == l.PoolID
+		isInPool := cmd.Pool == "" || input.DiskPath(cmd.Pool) == l.Pool || cmd.Pool == l.PoolID
 		return !isOfVolume || !isInPool || cmd.Node != l.Node
 	})
 

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 type poolReplaceCmd struct {
@@ -59,7 +60,7 @@ func (cmd poolReplaceCmd) Run(e *env) error {
 				fmt.Fprintf(text, "%s on %s is replaced: all its copies are complete again, with their snapshots.\n",
 					cmd.Old, cmd.Node)
 			}
-			if out.Configured && w.By != cmd.Old {
+			if out.Configured && input.DiskPath(w.By) != input.DiskPath(cmd.Old) {
 				fmt.Fprintf(text, "Take it out of pools in the configuration file of %s, too.\n", cmd.Node)
 			}
 		})

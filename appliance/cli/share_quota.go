@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
@@ -29,6 +30,9 @@ func (cmd shareQuotaCmd) Run(e *env) error {
 	}
 	if cmd.User != nil && quota.User == "" {
 		return usageError{error: errors.New("--user is empty: name a user, or leave it out for the default")}
+	}
+	if err := settings.CheckQuotaUnit(cmd.Limit); err != nil {
+		return usageError{error: err}
 	}
 
 	return e.call(func(c *api.Client) error {

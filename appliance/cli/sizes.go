@@ -47,16 +47,30 @@ func (s *size) UnmarshalText(b []byte) error {
 	return err
 }
 
-// sizeOrNone is a size, or 0 for the word none.
+// sizeWithUnit is a size for which a plain number is more likely a percentage or a count of blocks than bytes.
+type sizeWithUnit int64
+
+// UnmarshalText parses a size such as 10G.
+func (s *sizeWithUnit) UnmarshalText(b []byte) error {
+	if err := (*size)(s).UnmarshalText(b); err != nil {
+		return err
+	}
+
+	_, err := input.SizeWithUnit(string(b))
+
+	return err
+}
+
+// sizeOrNone is a size with its unit, or 0.
 type sizeOrNone int64
 
-// UnmarshalText parses a size such as 10G, or none.
+// UnmarshalText parses a size such as 10G, 0, or none.
 func (s *sizeOrNone) UnmarshalText(b []byte) error {
-	if string(b) == "none" {
+	if string(b) == "none" || string(b) == "0" {
 		return nil
 	}
 
-	return (*size)(s).UnmarshalText(b)
+	return (*sizeWithUnit)(s).UnmarshalText(b)
 }
 
 // UnmarshalText parses an absolute size such as 20G, or an increment such as +5G.

@@ -45,3 +45,12 @@ func TestAmbiguousSize(t *testing.T) {
 		}
 	}
 }
+
+func TestSizeOfAPoolNeedsAUnitExceptZero(t *testing.T) {
+	for text, want := range map[string]int64{"10G": 10 << 30, "512B": 512, "0": 0, "none": 0, "10": -1, "10%": -1} {
+		var s sizeOrNone
+		if err := s.UnmarshalText([]byte(text)); (err != nil) != (want < 0) || (err == nil && int64(s) != want) {
+			t.Errorf("%q: expected %d (-1: an error), got %d and %v", text, want, s, err)
+		}
+	}
+}

@@ -47,8 +47,8 @@ type tokenAddCmd struct {
 	Days int    `help:"For how many days it is good; by default until it is removed." type:"days" placeholder:"DAYS"`
 	Out  string `help:"The file that gets it, readable by its owner alone; by default it is printed." type:"path" placeholder:"FILE"`
 
-	Quota size     `help:"For a plugin: how large all volumes and shares with its prefix may be together, as in 2T." placeholder:"SIZE"`
-	Host  []string `help:"For a plugin: a host to which it may map volumes; repeat it for several." placeholder:"HOST"`
+	Quota sizeWithUnit `help:"For a plugin: how large all volumes and shares with its prefix may be together, as in 2T." placeholder:"SIZE"`
+	Host  []string     `help:"For a plugin: a host to which it may map volumes; repeat it for several." placeholder:"HOST"`
 }
 
 func (tokenAddCmd) examples() []example {

@@ -15,12 +15,12 @@ import (
 const maxTokenDays = 100 * 365
 
 type tokenSetCmd struct {
-	Name       string   `arg:"" help:"The token's name."`
-	Days       *int     `help:"Renew it, also after its expiry: it is good for so many days from now on, or with 0 until it is removed." type:"days" placeholder:"DAYS"`
-	Quota      *size    `help:"How large all volumes and shares with its prefix may be together, as in 2T." placeholder:"SIZE" xor:"quota"`
-	NoQuota    bool     `help:"Remove its quota." xor:"quota"`
-	AddHost    []string `help:"Let it map volumes to this host; repeat it for several." placeholder:"HOST"`
-	RemoveHost []string `help:"Take this host from its list; repeat it for several." placeholder:"HOST"`
+	Name       string        `arg:"" help:"The token's name."`
+	Days       *int          `help:"Renew it, also after its expiry: it is good for so many days from now on, or with 0 until it is removed." type:"days" placeholder:"DAYS"`
+	Quota      *sizeWithUnit `help:"How large all volumes and shares with its prefix may be together, as in 2T." placeholder:"SIZE" xor:"quota"`
+	NoQuota    bool          `help:"Remove its quota." xor:"quota"`
+	AddHost    []string      `help:"Let it map volumes to this host; repeat it for several." placeholder:"HOST"`
+	RemoveHost []string      `help:"Take this host from its list; repeat it for several." placeholder:"HOST"`
 }
 
 func (tokenSetCmd) examples() []example {

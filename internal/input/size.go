@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 )
 
 // blockSize is the unit of all volumes' sizes, in bytes. A size such as 1.3G, which is not a whole number of bytes, is
@@ -69,6 +70,16 @@ func Size(text string) (int64, error) {
 	}
 
 	return bytes.Int64(), nil
+}
+
+// SizeWithUnit is like Size, but refuses a number without a unit, except 0.
+func SizeWithUnit(text string) (int64, error) {
+	size, err := Size(text)
+	if size > 0 && !strings.ContainsFunc(text, unicode.IsLetter) {
+		return 0, fmt.Errorf("%.40q has no unit: write it as in 20G", text)
+	}
+
+	return size, err
 }
 
 // decimal reads a number whose decimal mark is a point or a comma.

@@ -41,7 +41,12 @@ func listRows() []Row {
 		Fields: "APIToken.Name APIToken.Role APIToken.Prefix APIToken.Digest APIToken.Expires APIToken.Quota " +
 			"APIToken.Hosts",
 		Line: func(o Owner, value string) string {
-			return commandLine("token add", o.Name) + optionsOf(value).flags("role", "prefix", "quota", "host", "days")
+			given := optionsOf(value)
+			if quota, err := strconv.ParseInt(given.get("quota"), 10, 64); err == nil {
+				given["quota"] = []string{sizeWithUnit(quota)}
+			}
+
+			return commandLine("token add", o.Name) + given.flags("role", "prefix", "quota", "host", "days")
 		},
 		Restore: LeftOut, Why: noAccess,
 	}, {

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -27,12 +28,33 @@ func quotasRow() Row {
 		Read:    func(o Owner) string { return asJSON(quotaTexts(o.Volume.UserQuotas)) },
 		Show:    func(o Owner, out *api.Volume) { out.Quotas = quotaTexts(o.Volume.UserQuotas) },
 		Command: setQuotas, Line: quotasLine,
-		Parse: func(text string) (string, error) {
-			quotas, err := ParseQuotas(text)
-			return asJSON(quotaTexts(quotas)), err
-		},
+		Parse:  parseWrittenQuotas,
 		Cloned: true, Restore: ByCommand,
 	}
+}
+
+// parseWrittenQuotas reads the quotas that an admin has written into a file.
+func parseWrittenQuotas(text string) (string, error) {
+	quotas, err := ParseQuotas(text)
+
+	var texts map[string]string
+	_ = json.Unmarshal([]byte(text), &texts) // ParseQuotas reports the error.
+	for _, user := range slices.Sorted(maps.Keys(texts)) {
+		err = cmp.Or(err, CheckQuotaUnit(texts[user]))
+	}
+
+	return asJSON(quotaTexts(quotas)), err
+}
+
+// CheckQuotaUnit refuses a limit that an admin has typed without a unit. Other tools count quotas in KiB.
+func CheckQuotaUnit(text string) error {
+	if _, err := input.Size(text); err != nil {
+		return nil // It is a word, or AddQuota says what is wrong.
+	}
+
+	_, err := input.SizeWithUnit(text)
+
+	return err
 }
 
 // quotaTexts returns quotas as admins write them.
@@ -40,10 +62,15 @@ func quotaTexts(quotas catalog.UserQuotas) map[string]string {
 	texts := map[string]string{}
 	for uid, limit := range quotas {
 		user := boolValue(uid == catalog.DefaultQuota, api.DefaultUser, fmt.Sprint(uid))
-		texts[user] = boolValue(limit == catalog.Unlimited, api.Unlimited, humanize.FlagSize(limit))
+		texts[user] = boolValue(limit == catalog.Unlimited, api.Unlimited, sizeWithUnit(limit))
 	}
 
 	return texts
+}
+
+// sizeWithUnit writes a quota as the command line and the site's file accept it.
+func sizeWithUnit(bytes int64) string {
+	return humanize.FlagSize(bytes) + boolValue(bytes%1024 != 0, "B", "")
 }
 
 // ParseQuotas reads a value of the setting Quotas.

@@ -10,8 +10,8 @@ import (
 )
 
 func TestQuotasAreReadIntoOneForm(t *testing.T) {
-	const typed = `{"default":"1024 MiB","007":"1.5G","8":"unlimited","9":"none","10":"5000"}`
-	const want = `{"10":"5000","7":"1536M","8":"unlimited","default":"1G"}`
+	const typed = `{"default":"1024 MiB","007":"1.5G","8":"unlimited","9":"none","10":"5000 bytes"}`
+	const want = `{"10":"5000B","7":"1536M","8":"unlimited","default":"1G"}`
 
 	if got, err := quotasRow().Parse(typed); got != want || err != nil {
 		t.Errorf("got %s (%v), want %s", got, err, want)

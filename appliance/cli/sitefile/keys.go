@@ -131,25 +131,20 @@ func parseNetwork(text string) (string, error) {
 }
 
 func parseSize(text string) (string, error) {
-	size, err := input.Size(text)
-
-	switch {
-	case err != nil:
-	case !strings.ContainsFunc(text, unicode.IsLetter):
-		err = fmt.Errorf("%.40q has no unit: write it as in 20G", text)
-	case size == 0 || size%512 != 0:
+	size, err := input.SizeWithUnit(text)
+	if err == nil && (size == 0 || size%512 != 0) {
 		err = fmt.Errorf("%.40q is no whole number of blocks of 512 bytes", text)
 	}
 
 	return strconv.FormatInt(size, 10), err
 }
 
-// sizeOrNone returns a key for a size, which the word none sets to 0.
+// sizeOrNone returns a key for a size, which may be 0 or the word none.
 func sizeOrNone(field string) key {
 	k := key{field: field} // It has no standard value, because a pool that is not described may have a reserve.
 
 	k.parse = func(text string) (string, error) {
-		if text == none {
+		if text == none || text == "0" {
 			return "0", nil
 		}
 		return parseSize(text)

@@ -85,8 +85,9 @@ func poolBounds() *kind {
 
 	return &kind{
 		name: "pool", pattern: path{"pools", anyName, anyName},
-		keys:   []key{sizeOrNone("size"), sizeOrNone("reserve")},
-		create: set, changes: []call{set},
+		parseName: func(name string) (string, error) { return input.DiskPath(name), nil },
+		keys:      []key{sizeOrNone("size"), sizeOrNone("reserve")},
+		create:    set, changes: []call{set},
 		check: func(file values, _ bool) error { return errorIf(len(file) == 0, "it names no size and no reserve") },
 	}
 }

@@ -99,6 +99,8 @@ func TestMistakeIsReportedWithItsLine(t *testing.T) {
 		"volumes:\n  a:\n    size: 1024":                        `line 3: size: "1024" has no unit`,
 		"settings:\n  resync_limit: 100":                        `line 2: resync_limit: "100" has no unit`,
 		"volumes:\n  a:\n    note: M\xfcller":                   "line 3: it is not UTF-8",
+		"shares: {a: {quotas: {default: 20971520}}}":            `"20971520" has no unit`,
+		"pools: {a: {/srv/pool: {reserve: 10}}}":                `reserve: "10" has no unit`,
 		"format: 2":                                             "line 1: format: this program knows only",
 		"cluster: main":                                         "line 1: cluster: ",
 		"format: 1\nusers:":                                     "line 2: users: it is empty",
@@ -219,5 +221,14 @@ func TestTextNoneSurvivesAnExport(t *testing.T) {
 
 	if got := mustRead(t, string(exported)).objects[0].values["note"]; got != "none" {
 		t.Errorf("expected the note none, got %q from\n%s", got, exported)
+	}
+}
+
+func TestPoolMayHaveASlashAndTheSizeZero(t *testing.T) {
+	got := describe(mustRead(t, "pools: {node1: {/srv/pool/: {size: 0}}}"))
+	want := describe(mustRead(t, "pools: {node1: {/srv/pool: {size: none}}}"))
+
+	if d := cmp.Diff(want, got); d != "" {
+		t.Errorf("expected the same pool, got this difference:\n%s", d)
 	}
 }

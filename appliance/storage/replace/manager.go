@@ -18,6 +18,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/input"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
@@ -245,6 +246,8 @@ func PoolOf(m catalog.Node, name string) (ids.Pool, error) {
 	if name == "" {
 		return ids.Pool{}, nil
 	}
+
+	name = input.DiskPath(name)
 	i := slices.IndexFunc(m.Pools, func(p catalog.Pool) bool { return p.Path == name || p.ID.String() == name })
 	if i < 0 {
 		return ids.Pool{}, api.Errorf(api.ErrNotFound, "pmsapp pool list shows them", "%s has no pool %q", m.Name, name)

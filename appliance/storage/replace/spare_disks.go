@@ -27,7 +27,7 @@ const encryptionOverhead = 16 << 20
 func (m *Manager) CheckSpares(ctx context.Context, named []api.Spare) (all []catalog.SpareDisk, err error) {
 	st := m.c.Cluster.State()
 	for _, w := range named {
-		w.By = input.DiskPath(w.By)
+		w.Pool, w.By = input.DiskPath(w.Pool), input.DiskPath(w.By)
 		if repeatsSpareOrder(st, w) {
 			continue
 		}

@@ -16,7 +16,8 @@ const quotaButton = s => dialogButton(`Set a quota in ${s.name}`, () => form({
   fields: [
     { name: 'user', label: 'User', value: 'default', hint: 'The number of a user, such as 1000. The default is for each user without a quota of their own.',
       check: (/** @type {string} */ user) => /^(\d+|default)$/.test(user) ? '' : 'Type a number, or default. The command id on a client prints the number.' },
-    { name: 'limit', label: 'Limit', hint: 'Such as 20G. "unlimited" exempts a user from the default, and "none" removes the quota.' }],
+    { name: 'limit', label: 'Limit', hint: 'Such as 20G. "unlimited" exempts a user from the default, and "none" removes the quota.',
+      check: (/** @type {string} */ limit) => /^[\d\s.,]+$/.test(limit) ? 'Type a size with its unit, such as 20G.' : '' }],
   send: (/** @type {Values} */ f) => ({ path: path('shares', s.name, 'quotas'), body: { user: f.user, limit: f.limit } }),
   cli: (/** @type {Values} */ f) => `pmsapp share quota ${shell(s.name)} ${shell(f.limit || 'LIMIT')} --user ${shell(f.user || 'UID')}`,
 }), { text: 'Set a quota' })

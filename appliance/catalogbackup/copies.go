@@ -15,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/container"
+	"github.com/pmsapp/pmsapp/internal/mounttable"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
 	"github.com/pmsapp/pmsapp/internal/private"
 )
@@ -122,15 +123,14 @@ func (k *Manager) tryDirectory(dir string) error {
 // checkOtherDisk returns why the files in a directory would not outlast the loss of the state directory.
 func checkOtherDisk(dir, state string) error {
 	var fs unix.Statfs_t
-	var own, ofState unix.Stat_t
-	if err := cmp.Or(unix.Statfs(dir, &fs), unix.Stat(dir, &own), unix.Stat(state, &ofState)); err != nil {
+	if err := cmp.Or(unix.Statfs(dir, &fs), unix.Access(state, unix.F_OK)); err != nil {
 		return err
 	}
 
 	switch {
 	case fs.Type == unix.TMPFS_MAGIC || uint32(fs.Type) == unix.RAMFS_MAGIC || container.IsEphemeral(dir):
 		return errors.New("its files do not survive a restart")
-	case own.Dev == ofState.Dev:
+	case mounttable.IsSameFileSystem(dir, state):
 		return fmt.Errorf("it is on the file system of %s, and would be lost with it", state)
 	}
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 
@@ -66,7 +67,7 @@ func listPools(w io.Writer, pools []api.Pool) {
 		}
 		promised := humanize.Size(p.Promised)
 		if p.Size > 0 {
-			promised += fmt.Sprintf(" (%.2f x)", float64(p.Promised)/float64(p.Size))
+			promised += fmt.Sprintf(" (%.2f x)", float64(p.Promised)/float64(cmp.Or(p.Bounds.ProvisioningSize, p.Size)))
 		}
 		snapshots := int64(-1)
 		if p.Snapshots != nil {
@@ -80,7 +81,7 @@ func listPools(w io.Writer, pools []api.Pool) {
 		if p.Warning != "" {
 			fmt.Fprintf(w, "%s on %s: %s\n", p.Path, p.Node, p.Warning)
 		}
-		if p.Bounds.Size > 0 || p.Bounds.Reserve > 0 {
+		if p.Bounds.Size > 0 || p.Bounds.Reserve > 0 || p.Bounds.Automatic > 0 {
 			fmt.Fprintf(w, "%s on %s: it has %s\n", p.Path, p.Node, describeBounds(p.Bounds))
 		}
 		for _, layer := range p.AllLayers() {

@@ -14,8 +14,8 @@ type poolSetCmd struct {
 	Path  string `arg:"" help:"The pool's path."`
 	Class string `help:"Its class: ssd, hdd or any other word; auto: as the node's configuration or the disk says. Volumes that name another class move out of it." placeholder:"CLASS|auto"`
 
-	Size    *sizeOrNone `help:"For a directory: the most that its files may take." placeholder:"SIZE|none"`
-	Reserve *sizeOrNone `help:"For a directory: how much of its file system it leaves free." placeholder:"SIZE|none"`
+	Size    *sizeOrNone `help:"For a directory or a thin volume: the most that it may take, as in 200G." placeholder:"SIZE|none"`
+	Reserve *sizeOrNone `help:"How much of its file system or thin pool it leaves free, as in 10G." placeholder:"SIZE|none"`
 }
 
 func (poolSetCmd) examples() []example {
@@ -28,9 +28,11 @@ func (poolSetCmd) examples() []example {
 // Help implements kong.HelpProvider.
 func (poolSetCmd) Help() string {
 	return "A class name has up to 32 lower-case letters, digits, - and _.\n\n" +
-		"A pool at its size is full, so it deletes scheduled snapshots. The reserve only refuses new data. A new " +
-		"pool on the file system of the system or of the state directory gets a reserve of a tenth of it, at most 16 " +
-		"GiB, and at most half of what is free."
+		"A new pool gets a reserve if it is a thin volume, or on the file system of the system or of the state " +
+		"directory. The reserve is a tenth of that file system or thin pool, and at least 1 GiB or two fifths of a " +
+		"small one. It is at most 16 GiB, and at most half of what is free.\n\n" +
+		"Such a pool also sizes itself, so --size is only an upper bound. A pool at its size is full, and deletes " +
+		"scheduled snapshots."
 }
 
 func (cmd poolSetCmd) Run(e *env) error {
@@ -70,11 +72,18 @@ func (cmd poolSetCmd) Run(e *env) error {
 
 func describeBounds(b api.PoolBounds) string {
 	size, reserve := "no size of its own", "no reserve"
-	if b.Size > 0 {
+
+	switch {
+	case b.Automatic > 0 && b.Size > 0:
+		size = "an automatic size of at most " + humanize.Bytes(b.Size)
+	case b.Size > 0:
 		size = "the size " + humanize.Bytes(b.Size)
+	case b.Automatic > 0:
+		size = "an automatic size"
 	}
+
 	if b.Reserve > 0 {
-		reserve = "a reserve of " + humanize.Bytes(b.Reserve) + " for the other files of its disk"
+		reserve = "a reserve of " + humanize.Bytes(b.Reserve) + " for the other data on its disk"
 	}
 
 	return size + ", and " + reserve

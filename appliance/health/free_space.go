@@ -26,7 +26,7 @@ func (f Facts) Space() capacity.Cluster {
 
 func (p Pool) space() capacity.Pool {
 	space := capacity.Pool{Node: p.Node, ID: p.ID, Path: p.Path, Size: p.Size, Free: p.Free, Class: p.Class,
-		BadLocation: p.isDiscouraged(), Growable: p.Bounds.Growable, Rotates: p.Detected == catalog.HDD}
+		BadLocation: p.isDiscouraged(), Bounds: p.Bounds, Rotates: p.Detected == catalog.HDD}
 	if i := slices.IndexFunc(p.Layers, func(l warning.Layer) bool { return l.Limits }); i >= 0 {
 		l := p.Layers[i]
 		space.IsLimited = true

@@ -109,12 +109,20 @@ func (f Facts) isMovingToOtherNode(p Pool) bool {
 // DescribeOtherFiles says how much of a pool's disk is taken by files that are not pmsApp's. It returns "" unless they
 // fill most of it.
 func (f Facts) DescribeOtherFiles(p Pool) string {
-	others := f.Space().OtherFiles(p.space())
+	others := f.otherFiles(p)
 	if others == 0 {
 		return ""
 	}
 
 	return "Other files on that disk take " + humanize.Bytes(others) + "."
+}
+
+// otherFiles also counts the files that the automatic size of a pool leaves out.
+func (f Facts) otherFiles(p Pool) int64 {
+	space := p.space()
+	space.Size = space.ProvisioningSize()
+
+	return f.Space().OtherFiles(space)
 }
 
 // describeFiller says what has filled a pool. It names a guest only if the guest uses at least as much space as the
@@ -188,7 +196,7 @@ func (f Facts) freeSpaceStep(p Pool, relief warning.Relief, isOnlyLow bool) warn
 	if do, command := f.Space().BestDeletion(p.space(), spared); do != "" && !isOnlyLow {
 		return warning.Brief{Do: do, Command: command}
 	}
-	if f.Space().OtherFiles(p.space()) > 0 {
+	if f.otherFiles(p) > 0 {
 		return warning.Brief{Do: "Delete files in that file system that are not pmsApp's, or move them away.",
 			Command: "df -h " + humanize.Word(p.Path)}
 	}

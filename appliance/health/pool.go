@@ -48,7 +48,7 @@ type Pool struct {
 	// Flush is how many seconds a small durable write takes; 0: not known.
 	Flush float64
 
-	Bounds poolspace.BoundsReport // of a directory; Size and Free count them already
+	Bounds poolspace.BoundsReport // Size and Free count them already
 
 	Layers []warning.Layer // what lies below the pool; Size and Free leave out the space that these lack
 

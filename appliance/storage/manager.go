@@ -92,7 +92,7 @@ type Pools interface {
 	Open() []replica.PoolInfo
 	Missing() []replica.PoolInfo
 	DiskOf(ids.Pool) blockdev.Identity
-	Limit(ids.Pool, poolspace.Limit)
+	Limit(map[ids.Pool]poolspace.Below)
 	SetBounds(id ids.Pool, size, reserve *int64) error
 	Paths() []string
 	Unused() []pools.Unused

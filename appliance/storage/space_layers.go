@@ -54,16 +54,14 @@ func (m *Manager) registerSpaceLayers(r *subject.Registry) {
 	r.AddLoops(m.layersLoop(), m.findingsLoop())
 }
 
-// layersLoop keeps the pools of this node within the space of their layers.
+// layersLoop keeps the pools of this node within the space of their layers, and renews their automatic sizes.
 func (m *Manager) layersLoop() base.Loop {
 	return base.Loop{Name: "pool-layers", Every: time.Second, AtOnce: true, StopTimeout: 2 * time.Second,
 		While: func() bool { return !m.cfg.Cluster.Witness() }, Step: m.limitPools}
 }
 
 func (m *Manager) limitPools(context.Context) error {
-	for id, limit := range m.layers.Update(append(m.cfg.Pools.Open(), m.cfg.Pools.Missing()...)) {
-		m.cfg.Pools.Limit(id, limit)
-	}
+	m.cfg.Pools.Limit(m.layers.Update(append(m.cfg.Pools.Open(), m.cfg.Pools.Missing()...)))
 
 	return nil
 }

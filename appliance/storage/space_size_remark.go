@@ -14,7 +14,7 @@ import (
 // SizeRemark says that a volume is larger than any pool of one of its nodes, and so cannot be filled. Otherwise it is
 // empty.
 func (m *Manager) SizeRemark(ctx context.Context, v api.Volume) string {
-	isSmaller := func(p capacity.Pool) bool { return p.Size < v.Size }
+	isSmaller := func(p capacity.Pool) bool { return p.ProvisioningSize() < v.Size }
 	if known := m.polledPools.Load(); known != nil && len(*known) > 0 && !slices.ContainsFunc(*known, isSmaller) {
 		return "" // Pools never shrink, so the nodes need not be asked.
 	}
@@ -22,7 +22,7 @@ func (m *Manager) SizeRemark(ctx context.Context, v api.Volume) string {
 	largest := map[string]int64{}
 	for _, pools := range m.PoolsOf(ctx, time.Second) {
 		for _, p := range pools {
-			largest[p.Node] = max(largest[p.Node], p.Size)
+			largest[p.Node] = max(largest[p.Node], p.Size, p.Bounds.ProvisioningSize)
 		}
 	}
 

@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/poolspace"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -30,7 +31,7 @@ func reportedPools(reported map[ids.Node][]api.Pool) (out []capacity.Pool) {
 
 			pool := capacity.Pool{Node: node, ID: ids.Pool(id), Path: p.Path, Size: p.Size, Free: p.Free,
 				Failed: p.State != api.PoolOK, BadLocation: p.Warning != "" || p.Bounds.OnSystemDisk, Class: p.Class,
-				Growable: p.Bounds.Growable, Rotates: p.Detected == catalog.HDD}
+				Bounds: poolspace.BoundsReport(p.Bounds), Rotates: p.Detected == catalog.HDD}
 			if i := slices.IndexFunc(p.AllLayers(), func(l api.PoolLayer) bool { return l.Limits }); i >= 0 {
 				l := p.AllLayers()[i]
 				pool.IsLimited = true

@@ -25,7 +25,8 @@ func mayProvision(p capacity.Provisioning, places []catalog.Place, more int64) e
 		return nil
 	}
 	return overSubscribed(fmt.Sprintf("pool %s of node %s has %s, and its volumes would add up to %s", q.Path,
-		p.State.NodeName(q.Node), humanize.Bytes(q.Size), humanize.Bytes(p.Have[q.ID].All+more)), p.Ratio)
+		p.State.NodeName(q.Node), humanize.Bytes(q.ProvisioningSize()), humanize.Bytes(p.Have[q.ID].All+more)),
+		p.Ratio)
 }
 
 const raiseLimitHint = "or raise the limit: pmsapp cluster space --over-subscription TIMES; or use --over-subscribe, " +

@@ -1891,9 +1891,12 @@ export interface Pool {
 }
 
 export interface PoolBounds {
+  automatic_size?: number
   growable?: number
   named?: boolean
   on_system_disk?: boolean
+  on_thin_volume?: boolean
+  provisioning_size?: number
   reserve?: number
   size?: number
 }

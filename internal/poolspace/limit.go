@@ -10,6 +10,17 @@ type Limit struct {
 	Expires   time.Time // from then on it limits nothing, so that a stale figure blocks no write
 }
 
+// Below is what the layers below a pool have left for it. The zero value is for a pool without layers.
+type Below struct {
+	Limit       Limit  // that of the tightest layer
+	ThinPool    string // names the thin pool among the layers; empty: there is none
+	IsUnwatched bool   // the space of some layer is not known
+
+	// Size and Free are those of the layer with the least free space, less its margin. Size is 0 if none is known. Used
+	// is how much of the pool was in use when that layer was reported.
+	Size, Free, Used int64
+}
+
 // IsInForce reports whether the limit was set, and has not expired.
 func (l Limit) IsInForce(now time.Time) bool { return now.Before(l.Expires) }
 

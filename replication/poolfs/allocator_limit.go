@@ -19,6 +19,14 @@ func (fs *FS) SetLimit(limit poolspace.Limit) {
 	fs.limit = limit
 }
 
+// SetMaxUsed is like SetLimit, for a number of bytes that does not expire. 0 limits nothing.
+func (fs *FS) SetMaxUsed(bytes int64) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+
+	fs.maxUsed = bytes
+}
+
 // LimitedUsage is like Usage, but leaves out the space beyond the limit.
 func (fs *FS) LimitedUsage() (size, free int64) {
 	fs.mu.Lock()
@@ -29,7 +37,11 @@ func (fs *FS) LimitedUsage() (size, free int64) {
 
 // limitedUsage is LimitedUsage for a caller that holds mu.
 func (fs *FS) limitedUsage() (size, free int64) {
-	return fs.limit.Apply(int64(fs.st.l.Units)*fs.l.Unit, fs.availableUnits()*fs.l.Unit, time.Now())
+	size, free = int64(fs.st.l.Units)*fs.l.Unit, fs.availableUnits()*fs.l.Unit
+	used := size - free
+	size, free = fs.limit.Apply(size, free, time.Now())
+
+	return poolspace.Within(fs.maxUsed, used, size, free)
 }
 
 // isLimitWithin reports whether the limit, and not the device's size, leaves at most so many units. The caller holds

@@ -79,6 +79,7 @@ type FS struct {
 	st               *metadata
 	space            allocator
 	limit            poolspace.Limit    // see SetLimit
+	maxUsed          int64              // see SetMaxUsed
 	dirty            map[*File]struct{} // files with bytes that no journal commit has begun to flush
 	watches          []*unitWatch       // the units that FreeIfZero is checking
 	diskFailuresSeen uint64             // what Options.DiskFlushFailures returned when noteDiskFailures last asked

@@ -57,6 +57,10 @@ func (f allowedFormats) mayRecordSectorSize() bool { return f.mayWrite(catalog.S
 // mayStoreBounds reports whether a pool may store a size and a reserve, which older programs would ignore.
 func (f allowedFormats) mayStoreBounds() bool { return f.mayWrite(catalog.PoolBoundsSince) }
 
+// maySizeItself reports whether a pool may have an automatic size, and a thin volume bounds. Older programs would
+// ignore both.
+func (f allowedFormats) maySizeItself() bool { return f.mayWrite(catalog.AutomaticSizesSince) }
+
 // formats returns what the replica may write. A replica that belongs to no pool may write none of these formats.
 func (r *replica) formats() allowedFormats {
 	if p := r.snapshots.maintainer.pool; p != nil {

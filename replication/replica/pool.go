@@ -15,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/iocount"
+	"github.com/pmsapp/pmsapp/internal/poolspace"
 	"github.com/pmsapp/pmsapp/replication/diskqueue"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/groupcommit"
@@ -66,12 +67,19 @@ type pool struct {
 	pausedCopiesExpire time.Time                // when pausedCopies are freed; set before the pool is used
 	epochWrites        atomic.Uint64            // epochs.count, for the change maps of moves
 
-	isOnSystemDisk bool         // it shares its file system with the system or the state; set before the pool is used
-	hasLayerLimit  atomic.Bool  // LimitPool has given the directory a limit
+	fileSystem     string       // that of a directory (mounttable.FileSystemOf); set before the pool is used
+	isOnSystemDisk bool         // it shares its file system with the system or the state; likewise
 	isLimited      atomic.Bool  // it is a directory whose writes are checked (checkLimit)
 	headroom       atomic.Int64 // see renewHeadroom
 
-	boundsMu          sync.Mutex // guards the next field, and is held while the bounds are written
+	ownBounds   atomic.Pointer[poolspace.Bounds] // nil: it is a device without bounds
+	wantsBounds atomic.Bool                      // the device is new or has grown, and gets bounds if it is thin
+	layers      atomic.Pointer[poolspace.Below]  // see Store.LimitPools
+	siblings    atomic.Int64                     // the other pools with bounds on its file system or thin pool
+	automatic   automaticSize
+	limitsMu    sync.Mutex // held while the fields above are passed on to the disk
+
+	boundsMu          sync.Mutex // guards the next field, and is held while the bounds are changed or written
 	hasUnstoredBounds bool
 
 	reads, writes iocount.Counter // the commands that the pool has carried out
@@ -181,6 +189,7 @@ func openPoolOn(cfg Config, path string, mayFormat bool, accept func(ids.Pool) e
 		p.refreshSourceHolds()
 		p.refreshCopies()
 		p.storeNewBounds()
+		_ = p.storeAutomaticSize() // The next call tries again, and the prober reports a disk that fails.
 	}
 	p.verifier.rate, p.verifier.woken = cfg.VerifyRate, make(chan struct{}, 1)
 	p.prober = newWriteProber(cfg.Log.With("pool", path), p.queue, p.probe)
@@ -592,6 +601,7 @@ func (p *pool) close() {
 			p.log.Warn(cannotPause, "replica", r.dir, "err", err)
 		}
 	}
+	p.automatic.file.Close()
 	p.epochs.Close()
 	p.super.Close()
 	p.aioQueues.Close()

@@ -1,21 +1,22 @@
 package replica
 
 import (
-	"encoding/binary"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/mounttable"
 	"github.com/pmsapp/pmsapp/internal/ownfile"
 	"github.com/pmsapp/pmsapp/internal/poolspace"
-	"github.com/pmsapp/pmsapp/replication/replica/record"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 )
 
-// This file stores the size and the reserve of a pool in its directory (docs/adr/layers.md).
+// This file stores the size and the reserve of a pool in the pool itself (docs/adr/layers.md).
 
 const (
 	fileBounds  = "bounds"
@@ -28,22 +29,11 @@ const (
 // ErrBounds is returned for a size or a reserve that a pool cannot have.
 var ErrBounds = errors.New("the pool stays as it is")
 
-func encodeBounds(b poolspace.Bounds) []byte {
-	content, _ := binary.Append(nil, binary.BigEndian, b) // All fields have fixed sizes.
-
-	return record.EncodeBlock(magicBounds, content)
-}
-
 // readBounds returns the bounds that are stored in a pool's directory.
 func readBounds(path string) (b poolspace.Bounds, err error) {
 	block, err := ownfile.ReadFile(filepath.Join(path, fileBounds))
-	if err != nil {
-		return b, err
-	}
-
-	content, err := record.DecodeBlock(magicBounds, block)
 	if err == nil {
-		_, err = binary.Decode(content, binary.BigEndian, &b)
+		err = decodeFixed(magicBounds, block, &b)
 	}
 
 	return b, err
@@ -52,45 +42,90 @@ func readBounds(path string) (b poolspace.Bounds, err error) {
 // loadBounds puts the stored bounds in force, before the pool is used. A new pool gets the defaults. So does one whose
 // file cannot be read, because its replicas are sound, but only a corrupt file is replaced.
 func (p *pool) loadBounds(cfg Config) {
-	d, isDirectory := p.disk.(vfs.OSDisk)
-	if !isDirectory {
-		return
+	var b poolspace.Bounds
+
+	block, err := vfs.ReadBlockAt(p.disk, filepath.Join(p.path, fileBounds))
+	if err == nil {
+		err = decodeFixed(magicBounds, block, &b)
 	}
 
-	p.isOnSystemDisk = vfs.IsOnSameFileSystem(p.path, "/") || vfs.IsOnSameFileSystem(p.path, cfg.Dir)
-
-	b, err := readBounds(p.path)
 	isMissing := errors.Is(err, os.ErrNotExist)
+	wasUsed := isMissing && p.highestEpoch() > 0
 	if err != nil && !isMissing {
 		p.log.Warn("a pool's size and reserve cannot be read; set them again", "pool", p.path, "err", err)
 	}
 
-	if err != nil && cfg.NewPoolSize != nil {
-		b = p.defaultBounds(cfg.NewPoolSize(p.path), isMissing && p.highestEpoch() > 0)
-	}
-
-	d.SetBounds(b)
-	p.renewHeadroom()
-
 	p.boundsMu.Lock()
 	defer p.boundsMu.Unlock()
 
-	p.hasUnstoredBounds = b.IsSet() && (isMissing || errors.Is(err, ErrCorrupt))
+	if p.isDirectory() {
+		p.fileSystem = mounttable.FileSystemOf(p.path)
+		p.isOnSystemDisk = mounttable.IsSameFileSystem(p.path, "/") || mounttable.IsSameFileSystem(p.path, cfg.Dir)
+	}
+
+	switch {
+	case err == nil:
+		p.ownBounds.Store(&b)
+	case cfg.NewPoolSize == nil:
+	case p.isDirectory():
+		b = p.defaultBounds(cfg.NewPoolSize(p.path), wasUsed)
+		p.ownBounds.Store(&b)
+		p.hasUnstoredBounds = b.IsSet() && (isMissing || errors.Is(err, ErrCorrupt))
+	default:
+		p.wantsBounds.Store(!wasUsed)
+	}
+
+	p.loadAutomaticSize()
+	p.applyLimits()
+}
+
+func (p *pool) isDirectory() bool {
+	_, isDirectory := p.disk.(vfs.OSDisk)
+
+	return isDirectory
+}
+
+// boundThinVolume gives a thin volume that is new, or has grown, the default reserve. While the space of its thin pool
+// is not known, it gets bounds without a reserve, so that it still gets one after a restart.
+func (p *pool) boundThinVolume(below poolspace.Below) {
+	// The lock is held while a disk hangs, and the next call tries again.
+	if p.isDirectory() || below.ThinPool == "" || !p.formats.maySizeItself() || !p.boundsMu.TryLock() {
+		return
+	}
+	defer p.boundsMu.Unlock()
+
+	b, was := poolspace.Bounds{Reserve: poolspace.DefaultReserve(below.Size, below.Free)}, p.ownBounds.Load()
+	isFirst := was == nil && p.wantsBounds.Load()
+	isCompleted := was != nil && *was == poolspace.Bounds{} && b.IsSet()
+
+	if isFirst || isCompleted {
+		p.ownBounds.Store(&b)
+		p.hasUnstoredBounds = true
+		p.freer.wakeUp()
+	}
 }
 
 // defaultBounds returns the bounds for a pool without stored ones, to which the configuration gives a size, or 0. A
 // pool that a leader has used before keeps its meaning, unless it gets a size that it fits into.
 func (p *pool) defaultBounds(size int64, wasUsed bool) (b poolspace.Bounds) {
-	if size > 0 && checkTighterBounds(p.path, b, poolspace.Bounds{Size: size}) == nil {
+	if wasUsed && size == 0 {
+		return b
+	}
+
+	disk, now, err := p.unboundedUsage()
+	if err != nil {
+		return b
+	}
+
+	if size > 0 && checkTighterBounds(now, b, poolspace.Bounds{Size: size}) == nil {
 		b.Size, b.IsNamed = size, true
 	}
 	if wasUsed && b.Size == 0 {
 		return b
 	}
 
-	all, free, err := vfs.OSDisk{}.Usage(p.path)
-	if err == nil && p.isOnSystemDisk {
-		b.Reserve = poolspace.DefaultReserve(all, free)
+	if p.isOnSystemDisk {
+		b.Reserve = poolspace.DefaultReserve(disk, now.Free)
 	}
 
 	return b
@@ -107,31 +142,40 @@ func (p *pool) storeNewBounds() {
 }
 
 func (p *pool) writeBounds(b poolspace.Bounds) error {
-	return vfs.WriteNew(p.disk, filepath.Join(p.path, fileBounds), encodeBounds(b))
+	return vfs.WriteNewInFullPool(p.disk, filepath.Join(p.path, fileBounds), encodeFixed(magicBounds, b))
 }
 
 func (p *pool) bounds() poolspace.Bounds {
-	d, _ := p.disk.(vfs.OSDisk)
-
-	return d.Bounds()
+	return *cmp.Or(p.ownBounds.Load(), &poolspace.Bounds{})
 }
 
-// SetPoolBounds durably changes the size or the reserve of a pool in a directory. A nil value stays as it is.
+// keptFree returns the free space below the pool at which it refuses new data. That of a thin pool lacks its margin
+// already.
+func (p *pool) keptFree() int64 {
+	if p.isDirectory() {
+		return p.bounds().KeptFree()
+	}
+
+	return p.bounds().Reserve
+}
+
+// SetPoolBounds durably changes the size or the reserve of a directory or a thin volume. A nil value stays as it is.
 func (n *Store) SetPoolBounds(id ids.Pool, size, reserve *int64) error {
 	for _, p := range n.poolList() {
-		if d, isDirectory := p.disk.(vfs.OSDisk); isDirectory && p.id == id && p.formats.mayStoreBounds() {
-			return p.changeBounds(d, size, reserve)
+		isThin := p.below().ThinPool != "" && p.formats.maySizeItself()
+		if p.id == id && p.formats.mayStoreBounds() && (p.isDirectory() || isThin) {
+			return p.changeBounds(size, reserve)
 		}
 	}
 
-	return fmt.Errorf("%w: only an open pool in a directory has a size and a reserve", ErrBounds)
+	return fmt.Errorf("%w: only an open pool in a directory or on a thin volume has a size and a reserve", ErrBounds)
 }
 
-func (p *pool) changeBounds(d vfs.OSDisk, size, reserve *int64) error {
+func (p *pool) changeBounds(size, reserve *int64) error {
 	p.boundsMu.Lock()
 	defer p.boundsMu.Unlock()
 
-	b := d.Bounds()
+	b := p.bounds()
 	b.IsNamed = true
 	if size != nil {
 		b.Size = *size
@@ -140,64 +184,86 @@ func (p *pool) changeBounds(d vfs.OSDisk, size, reserve *int64) error {
 		b.Reserve = *reserve
 	}
 
-	// A pool that can never reach its size would stop guests before it deletes a snapshot.
-	disk, _, err := vfs.OSDisk{}.Usage(p.path)
-	if err == nil && size != nil && *size > disk {
-		return fmt.Errorf("%w: its file system has only %s, so choose a smaller size", ErrBounds, humanize.Bytes(disk))
+	disk, now, err := p.unboundedUsage()
+	if err != nil {
+		return err
 	}
 
-	if err := checkTighterBounds(p.path, d.Bounds(), b); err != nil {
+	if size != nil && *size > disk {
+		return fmt.Errorf("%w: its disk has only %s, so choose a smaller size", ErrBounds, humanize.Bytes(disk))
+	}
+
+	if err := checkTighterBounds(now, p.bounds(), b); err != nil {
 		return err
 	}
 	if err := p.writeBounds(b); err != nil {
 		return diskError("storing the pool's size and reserve", err)
 	}
 
+	kept := p.keptFree()
 	p.hasUnstoredBounds = false
-	d.SetBounds(b)
-	p.renewHeadroom()
+	p.ownBounds.Store(&b)
+	p.automatic.shift((kept - p.keptFree()) / (p.siblings.Load() + 1))
+	p.applyLimits()
 
 	return nil
+}
+
+// unboundedUsage returns the size of the pool's file system or device, what the pool has now, and what is free below.
+func (p *pool) unboundedUsage() (disk int64, now poolspace.Sample, err error) {
+	if d, isDevice := p.disk.(*vfs.BlockDisk); isDevice {
+		size, free := d.FS.Usage()
+		return size, poolspace.Sample{Own: size - free, Free: p.below().Free}, nil
+	}
+
+	disk, now.Free, err = vfs.OSDisk{}.Usage(p.path)
+	now.Own = vfs.TreeBytes(p.path)
+
+	return disk, now, err
 }
 
 // checkTighterBounds refuses a smaller size or a larger reserve with which the pool would be full at once.
-func checkTighterBounds(path string, was, b poolspace.Bounds) error {
-	size, free, err := vfs.OSDisk{}.Usage(path)
-	if err != nil {
-		return err
+func checkTighterBounds(now poolspace.Sample, was, b poolspace.Bounds) error {
+	if b.Reserve > was.Reserve && b.KeptFree() >= now.Free {
+		return fmt.Errorf("%w: only %s are free below it, so choose a smaller reserve", ErrBounds,
+			humanize.Bytes(now.Free))
 	}
 
-	if _, usable := b.OutsideReserve(size, free); b.Reserve > was.Reserve && usable == 0 {
-		return fmt.Errorf("%w: its file system has only %s free, so choose a smaller reserve", ErrBounds,
-			humanize.Bytes(free))
-	}
-
-	own, isSmaller := vfs.TreeBytes(path), b.Size > 0 && (was.Size == 0 || b.Size < was.Size)
-	if isSmaller && poolspace.InHostReserve(b.Size, b.FreeWithinSize(own)) {
+	isSmaller := b.Size > 0 && (was.Size == 0 || b.Size < was.Size)
+	if isSmaller && poolspace.InHostReserve(b.Size, b.FreeWithinSize(now.Own)) {
 		return fmt.Errorf("%w: it uses %s, and needs %d %% free, so choose a size of at least %dM", ErrBounds,
-			humanize.Bytes(own), poolspace.HostReservePercent, (own+own/11)>>20+1)
+			humanize.Bytes(now.Own), poolspace.HostReservePercent, (now.Own+now.Own/11)>>20+1)
 	}
 
 	return nil
 }
 
-// describeBounds completes the description of a pool in a directory.
+// describeBounds completes the description of a pool.
 func (p *pool) describeBounds(i *PoolInfo) {
-	d, isDirectory := p.disk.(vfs.OSDisk)
-	if !isDirectory {
-		return
-	}
-
-	b := d.Bounds()
+	b, below := p.bounds(), p.below()
 	i.Bounds = poolspace.BoundsReport{Size: b.Size, Reserve: b.Reserve, IsNamed: b.IsNamed,
-		OnSystemDisk: p.isOnSystemDisk}
+		OnSystemDisk: p.isOnSystemDisk, OnThinVolume: i.IsDevice && below.ThinPool != ""}
 	if i.Warning == "" && p.isOnSystemDisk && !b.IsSet() {
 		i.Warning = systemDiskWarning
 	}
 
-	if s, err := d.Space(p.path); err == nil {
-		i.Size, i.Free = s.Size, s.Free
-		i.ReservedSize, i.ReservedFree = max(s.Size-s.UsableSize, 0), max(s.Free-s.UsableFree, 0)
-		i.Bounds.Growable = max(s.UsableFree-s.Free, 0)
+	switch d := p.disk.(type) {
+	case vfs.OSDisk:
+		if s, err := d.Space(p.path); err == nil {
+			i.Size, i.Free = s.Size, s.Free
+			i.ReservedSize, i.ReservedFree = max(s.Size-s.UsableSize, 0), max(s.Free-s.UsableFree, 0)
+			i.Bounds.Growable = max(s.UsableFree-s.Free, 0)
+		}
+	case *vfs.BlockDisk:
+		size, free := d.FS.Usage()
+		if _, free = below.Limit.Apply(size, free, time.Now()); b.Size > 0 {
+			i.Bounds.Growable = max(free-i.Free, 0)
+		}
+	}
+
+	if automatic := p.automaticSizeInForce(); automatic > 0 {
+		if size, free, err := p.nominalUsage(); err == nil {
+			i.Bounds.Automatic, i.NominalFree = max(automatic, size), free
+		}
 	}
 }

@@ -119,8 +119,8 @@ func TestReserveRefusesNewDataAndOffersNoSnapshot(t *testing.T) {
 	pool := h.node.poolList()[0]
 	bounds := pool.bounds()
 	bounds.Reserve = info.Size
-	pool.disk.(vfs.OSDisk).SetBounds(bounds)
-	pool.renewHeadroom()
+	pool.ownBounds.Store(&bounds)
+	pool.applyLimits()
 
 	p.seq++
 	if err := do(t, p.s, write(p.spec.Volume, 2<<20, random(4096), p.seq)).Err; !errors.Is(err, peer.ErrNoSpace) {

@@ -46,6 +46,8 @@ type deviceWatch struct {
 	found  atomic.Pointer[Overwrite] // nil until the first check
 	shrunk atomic.Pointer[time.Time] // since when the device is smaller than the pool; nil: it is not
 
+	hasGrown *atomic.Bool // is set when the pool grows
+
 	repairs      uint64    // what FS.Repairs returned at the last check
 	checkpointed time.Time // when the pool was opened, or step last asked for a checkpoint
 }
@@ -56,7 +58,8 @@ func (p *pool) startWatching(cfg Config) {
 	if !onDevice {
 		return
 	}
-	p.watch = &deviceWatch{disk: d, cfg: cfg, log: cfg.Log.With("pool", p.path), checkpointed: time.Now()}
+	p.watch = &deviceWatch{disk: d, cfg: cfg, log: cfg.Log.With("pool", p.path), checkpointed: time.Now(),
+		hasGrown: &p.wantsBounds}
 	if d.FS.HadRot() {
 		p.watch.log.Warn("a sector of a pool's log was damaged; nothing is lost, but the disk may be failing")
 	}
@@ -157,6 +160,7 @@ func (w *deviceWatch) step() error {
 		if err := fs.Grow(); err != nil {
 			return err
 		}
+		w.hasGrown.Store(true)
 		size, _ := fs.Usage()
 		w.log.Info("a pool has grown with its device", "was", was, "bytes", size)
 	case time.Since(w.checkpointed) >= checkpointEvery:

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/mounttable"
 	"github.com/pmsapp/pmsapp/internal/ownfile"
 	"github.com/pmsapp/pmsapp/replication/poolfs"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
@@ -107,20 +108,37 @@ func inspectUnclaimed(path string, info os.FileInfo, progress Progress) (PathInf
 	return inspectDevice(path, f, flags&unix.O_DIRECT != 0, progress)
 }
 
-func inspectDir(path string) (f PathInfo, err error) {
+// InspectNewDirectory is like Inspect for an empty directory that would be made in a parent directory.
+func InspectNewDirectory(parent string) (f PathInfo, err error) {
 	var d vfs.OSDisk
-	if f.Size, f.Free, err = d.Usage(path); err != nil {
+	if f.Size, f.Free, err = d.Usage(parent); err != nil {
 		return f, err
 	}
-	f.Warning, f.IsInMemory = d.LocationWarning(path), d.IsInMemory(path)
-	bounds, _ := readBounds(path) // Without the file there are none.
-	f.IsBounded = bounds.IsSet()
-	f.IsOnRoot = f.Warning == "" && vfs.IsOnSameFileSystem(path, "/")
-	if f.IsOnRoot && !f.IsBounded {
-		f.Warning = "it is on the root file system: give it a size, or mount a disk of its own"
+
+	f.Warning, f.IsInMemory = d.LocationWarning(parent), d.IsInMemory(parent)
+	f.IsOnRoot = f.Warning == "" && mounttable.IsSameFileSystem(parent, "/")
+	if f.IsOnRoot {
+		f.Warning = "it is on the root file system: mount a disk of its own, unless it is to share that of the system"
 	}
 
-	copies := d.CheckOverwritesInPlace(path)
+	return f, d.CheckOverwritesInPlace(parent)
+}
+
+// MakeDirectory makes the directory for a new pool. The error is os.ErrExist if there is something at the path.
+func MakeDirectory(path string) error { return vfs.MakePoolDirectory(path) }
+
+func inspectDir(path string) (f PathInfo, err error) {
+	var d vfs.OSDisk
+	f, copies := InspectNewDirectory(path)
+	if copies != nil && !errors.Is(copies, ErrCopyOnWrite) {
+		return f, copies
+	}
+
+	bounds, _ := readBounds(path) // Without the file there are none.
+	f.IsBounded = bounds.IsSet()
+	if f.IsOnRoot && f.IsBounded {
+		f.Warning = ""
+	}
 
 	super, err := chooseSuper(false, func(name string) ([]byte, error) {
 		b, err := ownfile.ReadFile(filepath.Join(path, name))

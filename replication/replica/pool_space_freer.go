@@ -83,6 +83,11 @@ func (f *spaceFreer) add(path string) {
 	f.mu.Lock()
 	f.pending = append(f.pending, path)
 	f.mu.Unlock()
+	f.wakeUp()
+}
+
+// wakeUp makes the freer do its work now, and call everyMinute.
+func (f *spaceFreer) wakeUp() {
 	select {
 	case f.wake <- struct{}{}:
 	default:

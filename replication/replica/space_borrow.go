@@ -25,7 +25,9 @@ func (r *replica) borrowSpace(want int64) (granted int64, giveBack func()) {
 		return want, func() {} // If the disk has failed, the merge finds that out.
 	}
 
-	free += p.bounds().Margin() // A merge frees space, also at a bound.
+	if p.isDirectory() {
+		free += p.bounds().Margin() // A merge frees space, also at a bound.
+	}
 
 	loans := &p.mergeLoans
 	loans.mu.Lock()

@@ -34,7 +34,8 @@ func testFullLayer(t *testing.T, pool string, size int64) {
 	snapshot := p.cut()
 	p.write(0, random(1<<20 + 1)[1:])
 
-	h.node.LimitPool(p.spec.Pool, poolspace.Limit{LayerSize: size, Expires: time.Now().Add(time.Hour)})
+	full := poolspace.Limit{LayerSize: size, Expires: time.Now().Add(time.Hour)}
+	h.node.LimitPools(map[ids.Pool]poolspace.Below{p.spec.Pool: {Limit: full}})
 
 	p.seq++
 	if err := do(t, p.s, write(p.spec.Volume, 2<<20, random(4096), p.seq)).Err; !errors.Is(err, peer.ErrNoSpace) {
@@ -49,6 +50,6 @@ func testFullLayer(t *testing.T, pool string, size int64) {
 
 	p.write(0, random(4096))
 
-	h.node.LimitPool(p.spec.Pool, poolspace.Limit{})
+	h.node.LimitPools(map[ids.Pool]poolspace.Below{p.spec.Pool: {}})
 	p.write(2<<20, random(4096))
 }

@@ -296,8 +296,10 @@ func (n *Store) checkCanAdd(p *pool) error {
 type PoolInfo struct {
 	ID         ids.Pool
 	Path       string
-	Size, Free int64 // nominal: LimitPool does not change them
-	// These bytes of Size and of Free belong to the reserve of a pool in a directory, or to other files beside it.
+	Size, Free int64 // they ignore the layers below it, its reserve and its automatic size
+	// NominalFree is what Bounds.Automatic leaves of Free. It is 0 without an automatic size.
+	NominalFree int64
+	// These bytes of Size and of Free belong to the reserve of a directory, or to other files or pools beside it.
 	ReservedSize, ReservedFree int64
 	Bounds                     poolspace.BoundsReport
 	Epoch                      peer.Epoch
@@ -329,7 +331,7 @@ func (n *Store) Pools() (out []PoolInfo) {
 		if i.Since, i.Err = p.prober.state(); i.Err == nil {
 			i.Since, i.Err = p.watch.state()
 		}
-		size, free, err := p.nominalUsage()
+		size, free, err := p.fixedUsage()
 		_, failed, _ := p.acceptedEpochs()
 		i.Size, i.Free = size, free
 		i.Err = cmp.Or(i.Err, err, failed)

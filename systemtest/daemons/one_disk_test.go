@@ -120,8 +120,8 @@ func TestMachineWithOneDiskKeepsItsReserve(t *testing.T) {
 	s.Run("site apply", file)
 	s.Run("site diff", file)
 
-	t.Log("without a size the guest reaches the reserve, which deletes nothing")
-	s.Run("snapshot create v --name kept --scheduled")
+	t.Log("without a size the guest reaches the reserve, which deletes no snapshot of a person")
+	s.Run("snapshot create v --name kept")
 	s.writeHead(3)
 	s.writeHead(1)
 	s.fill()

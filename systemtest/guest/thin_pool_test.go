@@ -25,7 +25,7 @@ lvcreate --virtualsize 128M --name pmsapp-data --thin pve/data`
 
 const poolInThinPool = `"/dev/pve/pmsapp-data"`
 
-// TestGuestMovesIntoThinPoolThatThenFills follows "A host with one disk" in the manual.
+// TestGuestMovesIntoThinPoolThatThenFills has small thin volumes without a reserve, which grow by hand.
 func TestGuestMovesIntoThinPoolThatThenFills(t *testing.T) {
 	t.Parallel()
 	o := newOffice(t, 2)
@@ -62,6 +62,9 @@ yes %s | dd of=/dev/pve/vm bs=1M count=64 iflag=fullblock oflag=direct`, m.name)
 	}
 
 	s.formCluster(poolInThinPool, "pmsapp init")
+	for _, m := range s.all {
+		s.a.until("pmsapp pool set " + m.name + " /dev/pve/pmsapp-data --reserve 0")
+	}
 }
 
 func (s thinSite) moveGuestsIn() {
@@ -76,7 +79,9 @@ func (s thinSite) moveGuestsIn() {
 		for _, host := range s.all {
 			host.do("%s", strings.Replace(grow, "100G", "448M", 1))
 		}
-		s.awaitPools("the pools to grow", func(p api.Pool) bool { return p.Size>>20 > int64(i+1)*448 })
+		s.awaitPools("the pools to grow", func(p api.Pool) bool {
+			return p.Bounds.ProvisioningSize>>20 > int64(i+1)*448
+		})
 
 		m.do("dd if=/dev/pve/vm of=/host/vm bs=1M conv=fsync")
 		s.createLUN("of-"+m.name, "64M")

@@ -19,7 +19,9 @@ type Provisioning struct {
 }
 
 // limit returns how many bytes a pool may provision.
-func (p Provisioning) limit(q Pool) int64 { return int64(math.Floor(float64(q.Size) * p.Ratio)) }
+func (p Provisioning) limit(q Pool) int64 {
+	return int64(math.Floor(float64(q.ProvisioningSize()) * p.Ratio))
+}
 
 // WouldExceed tells whether pool q would exceed its over-provisioning limit if its provisioned size grew. The parameter
 // more is that growth, in bytes.

@@ -36,12 +36,12 @@ type Pool struct {
 	Size, Free  int64  // in bytes; -1: the node does not know
 	Failed      bool   // it does not work
 	BadLocation bool   // it works, but is in memory or on the system's disk
-	Growable    int64  // by how much a larger size of a directory could raise Free
 	Class       string // the class that its node reports
 	Rotates     bool   // it lies on a rotating disk
 	IsLimited   bool   // Free is what a layer below it has left, less a margin
 
-	Layer Layer // the one that limits it, if IsLimited
+	Layer  Layer                  // the one that limits it, if IsLimited
+	Bounds poolspace.BoundsReport // Size and Free count them already
 }
 
 // Layer is a thin pool or a zpool below a pool.
@@ -63,6 +63,9 @@ func (p Pool) isDevice() bool { return IsDevice(p.Path) }
 func (p Pool) ClassIn(st *catalog.State) string { return cmp.Or(st.ClassOf(p.ID), p.Class) }
 
 const fullBelow = placement.FullBelow
+
+// ProvisioningSize returns the size by which the pool's over-provisioning is limited.
+func (p Pool) ProvisioningSize() int64 { return cmp.Or(p.Bounds.ProvisioningSize, p.Size) }
 
 // HostReserve returns the space that the pool reserves for the writes of hosts.
 func (p Pool) HostReserve() int64 { return poolspace.HostReserve(p.Size) }

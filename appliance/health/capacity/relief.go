@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/joinedpath"
 	"github.com/pmsapp/pmsapp/internal/poolspace"
@@ -20,7 +21,7 @@ type Way int
 // These are the ways, in the order in which they are preferred.
 const (
 	AwaitMoves   Way = iota + 1 // the moves that have begun are enough
-	RaiseSize                   // the directory needs the size Relief.Bytes, for which its file system has space
+	RaiseSize                   // the pool needs the size Relief.Bytes, for which there is space below it
 	MoveReplicas                // Relief.Moves
 	EnlargeLayer                // the thin pool or zpool below the pool needs Relief.Bytes more
 	ExtendPool                  // the joined pool needs a disk of Relief.Bytes
@@ -70,8 +71,8 @@ func (c Cluster) Advisor() func(Pool) Relief {
 		switch {
 		case slices.Contains(relieved, p.ID):
 			r.Way, r.Moves = AwaitMoves, nil
-		case p.canGrow() && !poolspace.IsLow(p.Size+p.Growable, p.Free+p.Growable, true):
-			r.Way, r.Bytes, r.Moves = RaiseSize, p.Size+min(withMargin(max(lacks, fullBelow)), p.Growable), nil
+		case p.canGrow() && !poolspace.IsLow(p.Size+p.Bounds.Growable, p.Free+p.Bounds.Growable, true):
+			r.Way, r.Bytes, r.Moves = RaiseSize, p.Size+min(withMargin(max(lacks, fullBelow)), p.Bounds.Growable), nil
 		case len(r.Moves) > 0:
 			r.Way = MoveReplicas
 		case p.IsLimited:
@@ -84,8 +85,21 @@ func (c Cluster) Advisor() func(Pool) Relief {
 	}
 }
 
-// canGrow tells whether a larger size would give a directory more space.
-func (p Pool) canGrow() bool { return !p.IsLimited && p.Growable > 0 }
+// canGrow tells whether a larger size would give the pool more space.
+func (p Pool) canGrow() bool { return !p.IsLimited && p.Bounds.Growable > 0 }
+
+// TightestBound names the size or the reserve at which the pool stops, as in "its reserve of 16 GiB". It is empty if
+// something else limits the pool, such as a layer below a directory.
+func (p Pool) TightestBound() string {
+	switch b := p.Bounds; {
+	case p.canGrow():
+		return "its size of " + humanize.Bytes(b.Size)
+	case b.Reserve > 0 && p.IsLimited == b.OnThinVolume:
+		return "its reserve of " + humanize.Bytes(b.Reserve)
+	}
+
+	return ""
+}
 
 // PlannedMoves returns all moves for space of `pool rebalance` as a relief.
 func (c Cluster) PlannedMoves() Relief {
@@ -107,7 +121,7 @@ func (c Cluster) ReliefFor(p Pool, need Need) Relief {
 		return r
 	}
 
-	if p.canGrow() && p.Growable >= r.Bytes {
+	if p.canGrow() && p.Bounds.Growable >= r.Bytes {
 		r.Way, r.Bytes = RaiseSize, p.Size+r.Bytes
 		return r
 	}

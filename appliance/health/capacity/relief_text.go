@@ -144,6 +144,9 @@ func (r Relief) sentence() string {
 	if r.Way == EnlargeLayer {
 		do = "The pool has only what its layer has left now, even if that can grow by itself. " + do
 	}
+	if bound := r.Pool.TightestBound(); bound != "" {
+		do = "The pool stops at " + bound + ". " + do
+	}
 
 	return strings.TrimSuffix(do, ".") + ": " + command + "."
 }

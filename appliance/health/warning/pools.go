@@ -188,7 +188,7 @@ var PoolFills = declare(declaration[Forecast]{
 // PoolPlace warns that a pool is in a bad location, such as the system disk. Its subject is a pool.
 var PoolPlace = declare(declaration[Report]{
 	Kind: "pool-place", Level: Info, Delay: 15, View: "nodes", Topic: disks,
-	Means: "A pool is in memory, a container's layer or btrfs, or on the system's disk without a size or a reserve.",
+	Means: "A pool is in memory or a container's layer, copies on write, or has no bounds on the system's disk.",
 	Note:  "New replicas go there last.",
 	describe: func(s Subject, a Report) description {
 		return description{

@@ -1,6 +1,10 @@
 package warning
 
-import "github.com/pmsapp/pmsapp/internal/humanize"
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/humanize"
+)
 
 // Relief is a part of the arguments of the warnings about space. It says how the pool gets more space without a
 // deletion. Package capacity decides that, and has checked it against the commands.
@@ -12,6 +16,8 @@ type Relief struct {
 	DiskSize int64 `json:"disk_size,omitempty"`
 	// Snapshots is how many bytes the snapshots of the volume that has outgrown the pool take, if they matter.
 	Snapshots int64 `json:"snapshot_bytes,omitempty"`
+	// Bound names the size or the reserve at which the pool stops, as in "its size of 200 GiB". It may be empty.
+	Bound string `json:"bound,omitempty"`
 
 	Do      string `json:"todo,omitempty"`    // as in Brief
 	Command string `json:"command,omitempty"` // as in Brief
@@ -35,6 +41,10 @@ func (r Relief) describe(summary, text string) description {
 		text += "; its volumes can write " + humanize.Bytes(r.Writable) + " more"
 	}
 
+	if r.Bound != "" {
+		text += "; it stops at " + r.Bound
+	}
+
 	if r.Volume != "" {
 		text += "; volume " + r.Volume + " cannot span pools"
 	}
@@ -54,5 +64,6 @@ func (r Relief) describe(summary, text string) description {
 }
 
 func (r Relief) buttons(pool Subject) []Button {
-	return append([]Button{actionButton("rebalance").onlyIf(r.Moves > 0)}, freeSpaceButtons(pool)...)
+	return slices.Concat([]Button{actionButton("rebalance").onlyIf(r.Moves > 0)}, freeSpaceButtons(pool),
+		[]Button{actionButton("pool-bounds").onlyIf(r.Bound != "")})
 }

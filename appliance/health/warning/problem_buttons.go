@@ -63,6 +63,8 @@ func (p *Problem) advisedButton() Button {
 		return guideButton("Replace the disk…", "replace-disk", nil)
 	case "pool rebalance":
 		return actionButton("rebalance")
+	case "pool set":
+		return actionButton("pool-bounds").onlyIf(slices.Contains(words, "--size"))
 	case "node replace":
 		return replaceNodeButton(words[3])
 	case "node token":

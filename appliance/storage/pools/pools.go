@@ -65,7 +65,7 @@ type ReplicaStore interface {
 	OpenPool(path string, id ids.Pool, progress replica.Progress) error
 	RemovePool(ctx context.Context, id ids.Pool) error
 	Pools() []replica.PoolInfo
-	LimitPool(ids.Pool, poolspace.Limit)
+	LimitPools(map[ids.Pool]poolspace.Below)
 	SetPoolBounds(id ids.Pool, size, reserve *int64) error
 }
 
@@ -88,10 +88,10 @@ func New(dir string, r ReplicaStore, log *slog.Logger) *Pools {
 // Open returns the open pools, with the state of their disks.
 func (p *Pools) Open() []replica.PoolInfo { return warnInside(p.replicas.Pools()) }
 
-// Limit keeps an open pool within the space that the layer below it has.
-func (p *Pools) Limit(id ids.Pool, limit poolspace.Limit) { p.replicas.LimitPool(id, limit) }
+// Limit keeps the open pools within the space that the layers below them have.
+func (p *Pools) Limit(layers map[ids.Pool]poolspace.Below) { p.replicas.LimitPools(layers) }
 
-// SetBounds changes the size or the reserve of an open pool in a directory. A nil value stays as it is.
+// SetBounds changes the size or the reserve of an open pool. A nil value stays as it is.
 func (p *Pools) SetBounds(id ids.Pool, size, reserve *int64) error {
 	return p.replicas.SetPoolBounds(id, size, reserve)
 }

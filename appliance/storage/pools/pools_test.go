@@ -88,7 +88,7 @@ func (d *disks) pools(dir string) *Pools {
 	return p
 }
 
-func (d *disks) LimitPool(ids.Pool, poolspace.Limit) {}
+func (d *disks) LimitPools(map[ids.Pool]poolspace.Below) {}
 
 func (d *disks) SetPoolBounds(ids.Pool, *int64, *int64) error { return nil }
 

@@ -10,6 +10,7 @@ import { icon } from './icons.js'
 import { hrefWithChoices, opens } from './guide_links.js'
 import { factsOf, stepsOf, warningKeyOf } from './warning_manual_steps.js'
 import { cancelDrainButton } from './guide_nodes.js'
+import { changePoolBounds } from './pool_bounds.js'
 import { rebalanceButton } from './pool_rebalance.js'
 import { takeOverButton } from './repository_forms.js'
 import { nameOf, volumeHref } from './volume_owners.js'
@@ -36,6 +37,7 @@ export const actions = {
   'show-volume': volumeLink,
   'free-space-for-snapshots': ({ name, args }, s) => opens('Free up space…', 'make-room', {
     node: args.to, pool: s.volumes.find(v => v.name === name)?.replicas.find(r => r.node === args.to)?.pool }),
+  'pool-bounds': ({ name, node }, s) => s.nodes.find(n => n.name === node)?.pools.filter(p => p.path === name).map(p => changePoolBounds(node, p, 'Change the size or the reserve')),
   'rebalance': () => rebalanceButton(),
   'rejoin': ({ name }) => rejoinButton(name),
   'fewer-replicas': ({ name, alert }) => !alert.likewise && fewerReplicasButton(name),

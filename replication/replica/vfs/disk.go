@@ -87,7 +87,12 @@ func Unwrap(f File) File {
 
 // WriteNew writes a file durably under another name, and then renames it. So the file appears atomically: after a crash
 // it is complete or absent.
-func WriteNew(d Disk, path string, b []byte) error {
+func WriteNew(d Disk, path string, b []byte) error { return writeNew(d, path, b, false) }
+
+// WriteNewInFullPool is like WriteNew, but may take the slop space of a block device, and exceed its limit.
+func WriteNewInFullPool(d Disk, path string, b []byte) error { return writeNew(d, path, b, true) }
+
+func writeNew(d Disk, path string, b []byte, takesSlop bool) error {
 	tmp := path + ".new"
 	if err := d.RemoveAll(tmp); err != nil {
 		return err
@@ -99,7 +104,12 @@ func WriteNew(d Disk, path string, b []byte) error {
 	if err != nil {
 		return err
 	}
-	err = f.WriteAt(b, 0)
+	if units := UnitsOf(f); units != nil && takesSlop {
+		err = units.TakeSlop(0, int64(len(b)))
+	}
+	if err == nil {
+		err = f.WriteAt(b, 0)
+	}
 	if err == nil {
 		err = f.Flush()
 	}

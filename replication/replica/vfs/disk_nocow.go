@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -141,6 +142,36 @@ func (d OSDisk) rewrite(from *os.File, path string, size int64) error {
 		return errors.Join(fmt.Errorf("rewriting %s, to be overwritten in place: %w", path, err), d.RemoveAll(tmp))
 	}
 	return nil
+}
+
+// MakePoolDirectory makes a directory that only its owner can use. On btrfs it is a subvolume, which the snapshots of
+// the system leave out. They would make each overwrite need space.
+func MakePoolDirectory(path string) error {
+	const createSubvolume = 0x5000940e // BTRFS_IOC_SUBVOL_CREATE of linux/btrfs.h
+
+	_, err := os.Lstat(path)
+	if err == nil || (OSDisk{}).fsType(filepath.Dir(path)) != unix.BTRFS_SUPER_MAGIC {
+		return os.Mkdir(path, 0o700)
+	}
+
+	parent, err := os.Open(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	defer parent.Close()
+
+	var args struct { // btrfs_ioctl_vol_args
+		_    int64
+		name [4088]byte
+	}
+	copy(args.name[:], filepath.Base(path))
+
+	_, _, errno := unix.Syscall(unix.SYS_IOCTL, parent.Fd(), createSubvolume, uintptr(unsafe.Pointer(&args)))
+	if errno != 0 {
+		return &os.PathError{Op: "make subvolume", Path: path, Err: errno}
+	}
+
+	return os.Chmod(path, 0o700)
 }
 
 // IsInMemory tells whether a directory or a regular file is gone when the machine restarts.

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"unsafe"
@@ -14,7 +15,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/internal/ownfile"
-	"github.com/pmsapp/pmsapp/internal/poolspace"
 	"github.com/pmsapp/pmsapp/replication/diskqueue"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/groupcommit"
@@ -36,11 +36,12 @@ type OSDisk struct {
 type poolRoot struct {
 	path   string
 	was    os.FileInfo
-	limit  atomic.Pointer[poolspace.Limit]  // see SetLimit
-	bounds atomic.Pointer[poolspace.Bounds] // see SetBounds
+	limits atomic.Pointer[DirectoryLimits] // see SetLimits
 
-	own         atomic.Pointer[ownBytes] // not nil while bounds has a size
-	isMeasuring atomic.Bool              // a new value for own is under way
+	own        atomic.Pointer[ownBytes] // not nil while limits has bounds
+	hasRemoved atomic.Bool              // files were removed since AwaitMeasurement last looked
+	measuring  sync.Mutex               // held while a new value for own is under way; guards the next field
+	committed  int64                    // what the files took when commitIfLagging last committed
 }
 
 func (r *poolRoot) check() error {
@@ -181,6 +182,10 @@ func (d OSDisk) addName(path string, change func() error) error {
 }
 
 func (d OSDisk) RemoveAll(path string) error {
+	if d.root != nil {
+		defer d.root.hasRemoved.Store(true)
+	}
+
 	return d.root.do(func() error { return os.RemoveAll(path) })
 }
 

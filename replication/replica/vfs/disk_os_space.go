@@ -3,6 +3,8 @@ package vfs
 import (
 	"context"
 	"io/fs"
+	"math"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -14,13 +16,24 @@ import (
 
 // This file says how much space a pool in a directory has (docs/adr/layers.md). It refuses no write.
 
-// measureWait is how long a caller waits for a new measurement of a pool's files.
+// measureWait is how long a report waits for a new measurement of a pool's files.
 const measureWait = 100 * time.Millisecond
+
+// DirectoryLimits has all that limits a pool in a directory.
+type DirectoryLimits struct {
+	poolspace.Bounds
+	Layer     poolspace.Limit
+	Automatic int64 // the automatic size; 0: none
+	Siblings  int64 // how many other pools divide the file system's free space with this one
+}
 
 // DirectorySpace has the figures of a pool in a directory, in bytes.
 type DirectorySpace struct {
-	Size, Free             int64 // nominal: those of the pool's size, or else of the file system
-	UsableSize, UsableFree int64 // what the reserve leaves of the whole file system
+	Size, Free             int64 // those of the size that an admin has named, or else of the file system
+	UsableSize, UsableFree int64 // what the reserve and the siblings leave of the whole file system
+	RealSize, RealFree     int64 // what all limits leave
+	// SureFree is RealFree if all that the file system has lost since the last measurement went to the pool.
+	SureFree int64
 }
 
 // ownBytes is a measurement of the space that a pool's files take.
@@ -30,98 +43,166 @@ type ownBytes struct {
 	expires time.Time
 }
 
-// SetLimit makes Usage leave out the space that the layer below a pool's directory lacks.
-func (d OSDisk) SetLimit(limit poolspace.Limit) {
-	if d.root != nil {
-		d.root.limit.Store(&limit)
-	}
+// estimate returns the least and the most that the files take when the file system has so many bytes free.
+func (o *ownBytes) estimate(free int64) (least, most int64) {
+	return max(o.bytes-max(free-o.free, 0), 0), o.bytes + max(o.free-free, 0)
 }
 
-// SetBounds makes Usage and Space count a pool's size and reserve.
-func (d OSDisk) SetBounds(b poolspace.Bounds) {
+// isStale asks for a new measurement. The nearer the pool is to its size, the smaller the change that does so.
+func (o *ownBytes) isStale(size, free int64) bool {
+	change, tolerance := o.free-free, max((size-o.bytes)/16, 1<<20)
+
+	return max(change, -change) > tolerance || time.Now().After(o.expires)
+}
+
+// SetLimits makes Usage and Space count the limits. The first call with bounds waits for a measurement.
+func (d OSDisk) SetLimits(limits DirectoryLimits) {
 	if d.root == nil {
 		return
 	}
 
-	if b.Size > 0 {
-		_, free, _ := OSDisk{}.Usage(d.root.path) // If that fails, so does Space.
-		d.root.measure(free)
+	if limits.IsSet() && d.root.own.Load() == nil {
+		d.AwaitMeasurement(limits.Size)
 	}
 
-	d.root.bounds.Store(&b)
-}
-
-// Bounds returns what SetBounds has set.
-func (d OSDisk) Bounds() poolspace.Bounds {
-	if d.root == nil || d.root.bounds.Load() == nil {
-		return poolspace.Bounds{}
-	}
-
-	return *d.root.bounds.Load()
+	d.root.limits.Store(&limits)
 }
 
 func (d OSDisk) Usage(path string) (size, free int64, err error) {
 	s, err := d.Space(path)
 
-	size, free = s.Size, s.Free
-	if d.root != nil && d.root.limit.Load() != nil {
-		size, free = d.root.limit.Load().Apply(size, free, time.Now())
-	}
-
-	return min(size, s.UsableSize), min(free, s.UsableFree), err
+	return s.RealSize, s.RealFree, err
 }
 
-// Space is like Usage, but ignores the limit, and keeps the reserve apart.
+// Space is like Usage, but also has the figures without some of the limits.
 func (d OSDisk) Space(path string) (s DirectorySpace, err error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(path, &st); err != nil {
+	if s.Size, s.Free, err = fileSystemUsage(path); err != nil {
 		return s, err
 	}
 
-	// Count as df does: space that a file system reserves for itself is neither free nor used.
-	unit := int64(st.Bsize) // it has 32 bits on some processors
-	s.Size, s.Free = int64(st.Blocks-st.Bfree+st.Bavail)*unit, int64(st.Bavail)*unit
+	var l DirectoryLimits
+	if d.root != nil && d.root.limits.Load() != nil {
+		l = *d.root.limits.Load()
+	}
 
-	b := d.Bounds()
-	s.UsableSize, s.UsableFree = b.OutsideReserve(s.Size, s.Free)
-	if b.Size > 0 {
-		s.Size, s.Free = b.Size, b.FreeWithinSize(d.root.estimateOwnBytes(b.Size, s.Free))
+	s.UsableSize, s.UsableFree = l.OutsideReserve(s.Size, s.Free)
+	s.UsableFree /= l.Siblings + 1
+	s.SureFree = s.Free
+
+	if l.Size > 0 {
+		least, most := d.root.recentMeasurement(l.Size, s.Free).estimate(s.Free)
+		s.Size, s.Free, s.SureFree = l.Size, l.FreeWithinSize(least), l.FreeWithinSize(most)
+	}
+
+	size, free := l.Layer.Apply(s.Size, s.Free, time.Now())
+	s.RealSize, s.RealFree = min(size, s.UsableSize), min(free, s.UsableFree)
+	s.SureFree = min(s.SureFree, s.RealFree)
+
+	if l.Automatic > 0 { // It rises as soon as more is free, so it refuses nothing.
+		s.RealSize = max(min(s.RealSize, l.Automatic), s.RealFree)
 	}
 
 	return s, nil
 }
 
-// estimateOwnBytes returns how much the pool's files take. Between two measurements, whatever the file system gains or
-// loses counts as theirs. The nearer the pool is to its size, the smaller the change that asks for a new measurement.
-func (r *poolRoot) estimateOwnBytes(size, free int64) int64 {
-	own := r.own.Load()
-	change, tolerance := own.free-free, max((size-own.bytes)/16, 1<<20)
+// fileSystemUsage counts as df does: space that a file system reserves for itself is neither free nor used.
+func fileSystemUsage(path string) (size, free int64, err error) {
+	var st unix.Statfs_t
+	err = unix.Statfs(path, &st)
+	unit := int64(st.Bsize) // it has 32 bits on some processors
 
-	isStale := max(change, -change) > tolerance || time.Now().After(own.expires)
-	if isStale && r.isMeasuring.CompareAndSwap(false, true) {
-		// Neither the status nor a write waits for a disk that hangs, or for a pool with very many files.
+	return int64(st.Blocks-st.Bfree+st.Bavail) * unit, int64(st.Bavail) * unit, err
+}
+
+// Sample returns the least that the files of a pool with bounds take, and the figures of its file system. Own and
+// Free never add up to more than was measured. The parameter size says how exact the result has to be.
+func (d OSDisk) Sample(size int64) (s poolspace.Sample, err error) {
+	if d.root == nil || d.root.own.Load() == nil {
+		return s, fs.ErrInvalid
+	}
+
+	if s.Size, s.Free, err = fileSystemUsage(d.root.path); err == nil {
+		s.Own, _ = d.root.recentMeasurement(size, s.Free).estimate(s.Free)
+	}
+
+	return s, err
+}
+
+// recentMeasurement renews a stale measurement, but does not wait for a disk that hangs, or for very many files.
+func (r *poolRoot) recentMeasurement(size, free int64) *ownBytes {
+	if r.own.Load().isStale(size, free) && r.measuring.TryLock() {
 		ctx, cancel := context.WithTimeout(context.Background(), measureWait)
 		defer cancel()
 
 		_, _ = panicguard.RunDetached(ctx, func() bool {
-			r.measure(free)
-			return r.isMeasuring.Swap(false)
-		})
+			defer r.measuring.Unlock()
 
-		own = r.own.Load()
+			r.measure()
+			return true
+		})
 	}
 
-	return max(own.bytes+own.free-free, 0)
+	return r.own.Load()
 }
 
-// measure adds up the pool's files. The file system has so many bytes free.
-func (r *poolRoot) measure(free int64) {
+// AwaitMeasurement returns when the figures of a pool of some size are not stale, and count what it has removed. It is
+// called before a write is refused, or a snapshot is offered.
+func (d OSDisk) AwaitMeasurement(size int64) {
+	r := d.root
+	if r == nil {
+		return
+	}
+
+	r.measuring.Lock()
+	defer r.measuring.Unlock()
+
+	_, free, _ := fileSystemUsage(r.path) // If that fails, so does Space.
+	if own := r.own.Load(); r.hasRemoved.Swap(false) || own == nil || own.isStale(size, free) {
+		r.measure()
+	}
+}
+
+// measure adds up the pool's files. The caller holds measuring.
+func (r *poolRoot) measure() {
 	start := time.Now()
+	_, before, _ := fileSystemUsage(r.path)
 	bytes := TreeBytes(r.path)
 
 	// An idle pool spends about a hundredth of its time on this, however many files it has.
 	validFor := min(max(100*time.Since(start), time.Second), time.Minute)
-	r.own.Store(&ownBytes{bytes, free, time.Now().Add(validFor)})
+
+	if r.commitIfLagging(bytes, before) {
+		before = math.MaxInt64
+	}
+
+	// With the lower figure, what the pool writes or deletes meanwhile does not count both as its own and as free.
+	_, after, _ := fileSystemUsage(r.path)
+	r.own.Store(&ownBytes{bytes, min(before, after), time.Now().Add(validFor)})
+}
+
+// commitIfLagging makes btrfs count what the pool has written or removed, if that may be half of the space that it has
+// left. Btrfs otherwise does so with its next transaction, up to 30 s later. The caller holds measuring.
+func (r *poolRoot) commitIfLagging(own, free int64) (hasCommitted bool) {
+	limits, change := r.limits.Load(), own-r.committed
+	if limits == nil {
+		r.committed = own
+		return false
+	}
+
+	isLarge := max(change, -change) > max((free-limits.KeptFree())/2, 1<<20)
+	if !isLarge || (OSDisk{}).fsType(r.path) != unix.BTRFS_SUPER_MAGIC {
+		return false
+	}
+
+	dir, err := os.Open(r.path)
+	if err != nil {
+		return false
+	}
+	defer dir.Close()
+
+	r.committed = own
+
+	return unix.Syncfs(int(dir.Fd())) == nil // Nothing relies on it for durability.
 }
 
 // TreeBytes returns how much space the files in a directory take. It leaves out those that it cannot examine, which
@@ -135,11 +216,4 @@ func TreeBytes(dir string) (bytes int64) {
 	})
 
 	return bytes
-}
-
-// IsOnSameFileSystem tells whether two paths exist, and share their file system.
-func IsOnSameFileSystem(a, b string) bool {
-	var first, second unix.Stat_t
-
-	return unix.Stat(a, &first) == nil && unix.Stat(b, &second) == nil && first.Dev == second.Dev
 }

@@ -20,6 +20,9 @@ const (
 	minMargin  = 4 << 20
 )
 
+// lateUpdates is for how many updates the reports of a thin pool may lack the space that a pool has freed.
+const lateUpdates = 15
+
 // Watcher knows the layers below a node's pools. Only one goroutine may call Update. Describe is safe for concurrent
 // use, and never waits.
 type Watcher struct {
@@ -34,6 +37,7 @@ type watchedPool struct {
 	isOpen  bool
 	used    int64 // the bytes in use
 	updated time.Time
+	freed   [lateUpdates]int64 // by how much used has fallen in the last updates, the latest first
 }
 
 type watchedLayer struct {
@@ -42,8 +46,8 @@ type watchedLayer struct {
 	limit        poolspace.Limit
 }
 
-// Update looks at the layers again, and returns the limit of each pool. The pools have their nominal figures.
-func (w *Watcher) Update(pools []replica.PoolInfo) map[ids.Pool]poolspace.Limit {
+// Update looks at the layers again, and returns what they leave to each pool.
+func (w *Watcher) Update(pools []replica.PoolInfo) map[ids.Pool]poolspace.Below {
 	readings := map[ids.Pool][]reading{}
 	sharers := map[string]int64{} // how many open pools take from each layer
 	for _, p := range pools {
@@ -56,24 +60,61 @@ func (w *Watcher) Update(pools []replica.PoolInfo) map[ids.Pool]poolspace.Limit 
 		}
 	}
 
-	next, limits := map[ids.Pool]watchedPool{}, map[ids.Pool]poolspace.Limit{}
+	next, below := map[ids.Pool]watchedPool{}, map[ids.Pool]poolspace.Below{}
 	for _, p := range pools {
+		last := w.last(p.ID)
 		pool := watchedPool{isOpen: p.Size > 0, used: p.Size - p.Free, updated: time.Now()}
+		pool.freed[0] = max(last.used-pool.used, 0)
+		copy(pool.freed[1:], last.freed[:])
 
 		for _, r := range readings[p.ID] {
-			layer := watchedLayer{reading: r, usedAtReport: w.last(p.ID).usedAt(r, pool.used)}
+			layer, reserve := watchedLayer{reading: r, usedAtReport: last.usedAt(r, pool.used)}, int64(0)
+			if p.IsDevice && r.Kind == api.LayerThinPool {
+				reserve = p.Bounds.Reserve
+			}
+
 			if pool.isOpen && r.Size > 0 {
-				layer.limit = layer.limitFor(sharers[r.Title()], pool.updated)
+				layer.limit = layer.limitFor(sharers[r.Title()], reserve, pool.updated)
+
+				// The reserve bears the risk that the freed space never comes back.
+				awaited := layer.limit.MaxUsed + min(pool.freedLately(), reserve)
+				layer.limit.MaxUsed = max(layer.limit.MaxUsed, min(awaited, last.tightestLimit().MaxUsed))
 			}
 
 			pool.layers = append(pool.layers, layer)
 		}
 
-		next[p.ID], limits[p.ID] = pool, pool.tightestLimit()
+		next[p.ID], below[p.ID] = pool, pool.below()
 	}
 
 	w.pools.Store(&next)
-	return limits
+	return below
+}
+
+func (p watchedPool) freedLately() (sum int64) {
+	for _, bytes := range p.freed {
+		sum += bytes
+	}
+
+	return sum
+}
+
+func (p watchedPool) below() poolspace.Below {
+	b := poolspace.Below{Limit: p.tightestLimit()}
+
+	for _, layer := range p.layers {
+		if layer.Kind == api.LayerThinPool {
+			b.ThinPool = layer.Name
+		}
+
+		if layer.Size == 0 {
+			b.IsUnwatched = b.IsUnwatched || layer.Kind != api.LayerArray
+		} else if b.Size == 0 || layer.usable() < b.Free {
+			b.Size, b.Free, b.Used = layer.Size, layer.usable(), layer.usedAtReport
+		}
+	}
+
+	return b
 }
 
 // Describe returns the layers below a pool, and the size and the free space that it really has.
@@ -120,10 +161,10 @@ func (p watchedPool) usedAt(r reading, usedNow int64) int64 {
 }
 
 // limitFor divides the layer's free space among the pools that share it, so that it counts only once.
-func (l watchedLayer) limitFor(sharers int64, now time.Time) poolspace.Limit {
-	free := l.Free
+func (l watchedLayer) limitFor(sharers, reserve int64, now time.Time) poolspace.Limit {
+	free := l.usable() - reserve
 	if !l.Reserved {
-		free = max(free-l.margin(), 0) / sharers
+		free /= sharers
 	}
 
 	if l.unmapped != nil && *l.unmapped <= free { // The pool cannot run out, whichever units it takes.
@@ -133,6 +174,15 @@ func (l watchedLayer) limitFor(sharers int64, now time.Time) poolspace.Limit {
 	// The expiry is derived from now, which has the monotonic clock.
 	return poolspace.Limit{LayerSize: l.Size, MaxUsed: l.usedAtReport + free,
 		Expires: now.Add(maxAge - now.Sub(l.reported).Abs())}
+}
+
+// usable returns the free space without the margin.
+func (l watchedLayer) usable() int64 {
+	if l.Reserved {
+		return l.Free
+	}
+
+	return max(l.Free-l.margin(), 0)
 }
 
 func (l watchedLayer) margin() int64 {

@@ -172,3 +172,41 @@ func TestThinVolumeThatHasAllItsChunksIsNotLimited(t *testing.T) {
 		}
 	})
 }
+
+func TestThinVolumeLeavesItsReserveFree(t *testing.T) {
+	onMachine(t, func(m *machine) {
+		m.pool.IsDevice, m.pool.Bounds.Reserve = true, 100*mib
+		m.reportFree(160)
+		m.expectFree(60, api.LayerOK)
+
+		below := m.Update([]replica.PoolInfo{m.pool})[m.pool.ID]
+		if below.ThinPool != "pve/data" || below.Free != 160*mib || below.IsUnwatched {
+			m.t.Errorf("expected the thin pool with 160 free MiB, got %+v", below)
+		}
+
+		m.pool.IsDevice = false // The reserve of a directory is in its file system.
+		m.reportFree(160)
+		m.expectFree(160, api.LayerOK)
+	})
+}
+
+func TestFreedSpaceCountsUntilTheThinPoolCanHaveReportedIt(t *testing.T) {
+	onMachine(t, func(m *machine) {
+		m.pool.IsDevice, m.pool.Bounds.Reserve, m.pool.Free = true, 100*mib, 400*mib
+		m.reportFree(100)
+		m.expectFree(0, api.LayerOK)
+
+		m.pool.Free += 40 * mib
+		m.reportFree(100)
+		m.expectFree(40, api.LayerOK)
+
+		for range lateUpdates {
+			m.reportFree(100)
+		}
+		m.expectFree(0, api.LayerOK)
+
+		m.pool.Free += 40 * mib
+		m.reportFree(140)
+		m.expectFree(40, api.LayerOK)
+	})
+}

@@ -1,9 +1,11 @@
 package loop
 
 import (
+	"bytes"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 )
 
@@ -17,6 +19,19 @@ func MountExt4(t *testing.T) string {
 // MountExt4OfSize is like MountExt4, for a disk of so many bytes.
 func MountExt4OfSize(t *testing.T, size int64) string {
 	t.Helper()
+
+	return Mount(t, "ext4", size)
+}
+
+// Mount is like MountExt4OfSize for any kind of file system, with options for mkfs. It skips the test if the machine
+// lacks that kind.
+func Mount(t *testing.T, fileSystem string, size int64, options ...string) string {
+	t.Helper()
+
+	known, _ := os.ReadFile("/proc/filesystems")
+	if _, err := exec.LookPath("mkfs." + fileSystem); err != nil || !bytes.Contains(known, []byte(fileSystem)) {
+		t.Skipf("this machine cannot make and mount %s", fileSystem)
+	}
 
 	dir := t.TempDir()
 	disk := New(t, filepath.Join(dir, "disk"), filepath.Join(dir, "disk.image"), size)
@@ -32,7 +47,7 @@ func MountExt4OfSize(t *testing.T, size int64) string {
 		}
 	}
 
-	run("mkfs.ext4", "-q", disk.Path)
+	run(slices.Concat([]string{"mkfs." + fileSystem, "-q"}, options, []string{disk.Path})...)
 	run("mount", disk.Path, mountPoint)
 	t.Cleanup(func() { run("umount", "--lazy", mountPoint) })
 

@@ -3,6 +3,7 @@ package setup
 import (
 	"testing"
 
+	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/setup/check"
 	"github.com/pmsapp/pmsapp/internal/container"
 )
@@ -26,7 +27,7 @@ func TestPoolOutsideTheVolumesOfAContainerIsRefused(t *testing.T) {
 	t.Setenv(container.Variable, "1")
 
 	for _, path := range []string{"/no-such-pool", "/"} {
-		found, _ := checkPoolPath(path, nil, false)
+		found, _ := checkPoolPath(config.Default(), path, nil, false)
 		if len(found) != 1 || found[0].Severity != check.Error {
 			t.Errorf("%s should have one error, but the findings are %+v", path, found)
 		}

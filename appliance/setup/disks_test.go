@@ -141,7 +141,7 @@ func TestDirectoryIsProposedOnlyWithoutFreeDisk(t *testing.T) {
 	hasSpace := !disk.IsInMemory && disk.Free > 5<<30
 
 	got := proposeDirectory(Machine{Places: []Place{{State: Used}}}, root)
-	if hasSpace && (got == nil || got.Suggested <= 0 || got.Suggested >= got.Free) {
+	if hasSpace && (got == nil || got.Free <= 0 || got.Free >= disk.Free) {
 		t.Errorf("expected a directory with a part of the free space, got %+v", got)
 	}
 }

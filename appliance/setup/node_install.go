@@ -23,6 +23,7 @@ import (
 	"github.com/pmsapp/pmsapp/cluster"
 	faults "github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ownfile"
+	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
 // stagingDir is the directory, in the state directory, in which the node's identity is made. After the identity has
@@ -134,7 +135,7 @@ func (s *server) prepare(ctx context.Context, p Plan, c config.Config) (Made, er
 		if _, isNew := p.Create[path]; isNew || path == join.Pool {
 			continue
 		}
-		if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
+		if err := replica.MakeDirectory(path); err != nil && !errors.Is(err, os.ErrExist) {
 			return Made{}, fmt.Errorf("making a pool's directory: %w", err)
 		}
 	}

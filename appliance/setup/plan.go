@@ -22,7 +22,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/container"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/input"
-	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
 // Plan says what kind of node this machine is to be. What it leaves out stays as it is in the configuration file.
@@ -55,7 +54,7 @@ type Plan struct {
 	// Create lists the entries of Pools that the set-up has to create as logical volumes in one of Machine.Spaces. It
 	// maps each path to the size in bytes.
 	Create map[string]int64 `json:"create,omitempty"`
-	// Sizes maps directories among Pools to the most bytes that they may take of their file systems.
+	// Sizes maps directories among Pools to the most bytes that they may take of their file systems. None needs one.
 	Sizes map[string]int64 `json:"sizes,omitempty"`
 	// ReadCache is the read cache in percent of the memory. The default is Machine.ReadCache.
 	ReadCache *int `json:"read_cache,omitempty"`
@@ -260,10 +259,7 @@ func checkPlan(ctx context.Context, p Plan, file config.Config, host lvm.Machine
 		if p.Join != "" && !wipe && clusterOf(path) != "" {
 			continue // after the join, prepare checks that the pool belongs to that cluster
 		}
-		wrong, looked := checkPoolPath(path, m.Places, wipe)
-		if c.NewPoolSize(path) > 0 && isOnRoot(filepath.Dir(path)) { // Whoever gives a size means the system's disk.
-			wrong = slices.DeleteFunc(wrong, func(f check.Finding) bool { return f.About == "new-directory" })
-		}
+		wrong, looked := checkPoolPath(c, path, m.Places, wipe)
 		found = append(found, wrong...)
 		if !looked {
 			seen.Pools = append(seen.Pools, path)
@@ -314,7 +310,7 @@ func checkPlan(ctx context.Context, p Plan, file config.Config, host lvm.Machine
 
 // checkPoolPath checks whether a path can become a pool. The parameter all lists this machine's disks and directories.
 // If the result looked is false, nothing was decided, and package check still has to examine the path.
-func checkPoolPath(path string, all []Place, wipe bool) (wrong []check.Finding, looked bool) {
+func checkPoolPath(c config.Config, path string, all []Place, wipe bool) (wrong []check.Finding, looked bool) {
 	i := slices.IndexFunc(all, func(p Place) bool { return p.Path == path })
 	switch {
 	case container.IsEphemeral(path):
@@ -345,26 +341,9 @@ func checkPoolPath(path string, all []Place, wipe bool) (wrong []check.Finding, 
 			return []check.Finding{errorFinding("pools", "choose another", "%s cannot be a pool: %s", path, taken)},
 				true
 		}
-		return warnIfOnSystemDisk(path), true
+		return check.NewDirectory(c, path), true
 	}
 	return nil, false
-}
-
-// warnIfOnSystemDisk warns if a directory that does not exist would be made on an unsuitable file system, such as that
-// of the operating system.
-func warnIfOnSystemDisk(path string) []check.Finding {
-	above, _ := replica.Inspect(filepath.Dir(path)) // the error says that the directory is not empty
-	if above.Warning == "" {
-		return nil
-	}
-	return []check.Finding{{Severity: check.Warning, About: "new-directory",
-		Text: fmt.Sprintf("%s does not exist. If the set-up makes it, %s", path, above.Warning),
-		Do:   "correct the path, or mount its disk first; go on if you mean it"}}
-}
-
-func isOnRoot(dir string) bool {
-	found, _ := replica.Inspect(dir) // the error says that the directory is not empty
-	return found.IsOnRoot
 }
 
 func isDevice(path string) bool {

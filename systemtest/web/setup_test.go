@@ -89,24 +89,27 @@ func (b *browser) onOneDisk() {
 		const m = await (await fetch('/v1/setup')).json(), GiB = 2 ** 30
 		const spaces = [
 			{path: '/dev/none/pmsapp', name: 'pve', kind: 'volume-group', free: 16 * GiB, suggested: 14 * GiB},
-			{path: '/dev/none/pmsapp-data', name: 'pve/data', kind: 'thin-pool', free: 800 * GiB, suggested: 400 * GiB}]
+			{path: '/dev/none/pmsapp-data', name: 'pve/data', kind: 'thin-pool', free: 800 * GiB, suggested: 800 * GiB,
+				unused: 400 * GiB}]
 		const {plan} = await import('/setupform.js')
 		const directory = {path: '/srv/pmsapp', name: '/srv/pmsapp', kind: 'directory', free: 80 * GiB,
-			suggested: 60 * GiB}
+			suggested: 80 * GiB}
 		document.getElementById('main').replaceChildren(
 			plan({...m, places: [], spaces, directory, proxmox: true, read_cache: 2}))
 	})()`, chromedp.EvalAwaitPromise))
 	b.ticks("A new directory")
+	b.until("the directory without a size", `document.querySelector('.cli code').textContent.includes(%q)`,
+		`"pools":["/srv/pmsapp"],"wipe":[]}`)
+	b.types("Limit in GiB (optional)", "60")
 	b.until("the directory in the call", `document.querySelector('.cli code').textContent.includes(%q)`,
 		`"pools":["/srv/pmsapp"],"wipe":[],"sizes":{"/srv/pmsapp":64424509440}`)
 	b.look("setup directory")
 	b.ticks("A new directory")
 	b.ticks("A new thin volume in pve/data")
-	b.types("Size in GiB", "300")
 	b.until("the size in the call", `document.querySelector('.cli code').textContent.includes(%q)`,
-		`"create":{"/dev/none/pmsapp-data":322122547200}`)
+		`"create":{"/dev/none/pmsapp-data":858993459200}`)
 	b.press("Set up this node")
-	b.sees("A thin pool reserves nothing", "/dev/none/pmsapp-data cannot be made")
+	b.sees("gains the space of each guest", "400 GiB free", "/dev/none/pmsapp-data cannot be made")
 	b.look("setup one disk")
 	b.do("reloading", chromedp.Reload())
 	b.sees("Set up this machine", "has data")

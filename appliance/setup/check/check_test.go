@@ -30,9 +30,9 @@ func sound() Facts {
 	c.Address.Cluster = "192.0.2.11:7460"
 	c.Virtual.Portal, c.Virtual.Interface = "192.0.2.10:3260", "eth0"
 	return Facts{Config: c, Own: []string{"192.0.2.11"}, Node: Identity{Cluster: ids.Cluster{1}},
-		State: Dir{Size: 20 << 30, Free: 10 << 30, FileSystem: 1}, Machine: Machine{Memory: 8 << 30,
+		State: Dir{Size: 20 << 30, Free: 10 << 30, FileSystem: "8:1"}, Machine: Machine{Memory: 8 << 30,
 			Now: earliestBuildDate.AddDate(1, 0, 0)},
-		Pools: []Pool{{Path: "/srv/pool1", FileSystem: 2, File: 1, Known: ids.Pool{1},
+		Pools: []Pool{{Path: "/srv/pool1", FileSystem: "8:2", Subvolume: 2, File: 1, Known: ids.Pool{1},
 			Cluster: ids.Cluster{1}, Pool: ids.Pool{1}, Size: 1 << 40, Free: 1 << 39}}}
 }
 
@@ -125,7 +125,7 @@ func TestJudge(t *testing.T) {
 		"state full":        {func(f *Facts) { f.State.Free = 1 << 20 }, "error state is full"},
 		"state almost full": {func(f *Facts) { f.State.Free = 100 << 20 }, "warning state almost full"},
 		"state in memory":   {func(f *Facts) { f.State.InMemory = true }, "error state in memory"},
-		"state with pool": {func(f *Facts) { f.State.FileSystem = 2 },
+		"state with pool": {func(f *Facts) { f.State.FileSystem = "8:2" },
 			"warning state file system of pool /srv/pool1"},
 		"witness with pool": {func(f *Facts) { f.Node.Witness = true }, "error pools a witness has no pools"},
 		"no pool":           {func(f *Facts) { f.Pools = nil }, "warning pools no pool"},

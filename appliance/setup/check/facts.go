@@ -28,6 +28,7 @@ import (
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/mounttable"
 	"github.com/pmsapp/pmsapp/internal/ownfile"
 	"github.com/pmsapp/pmsapp/nfs"
 )
@@ -145,7 +146,7 @@ func stateOf(path string) (d Dir) {
 	d.Size, d.Free = int64(fs.Blocks)*int64(fs.Bsize), int64(fs.Bavail)*int64(fs.Bsize)
 	d.LUN = lunUnder(path)
 	d.InMemory = fs.Type == unix.TMPFS_MAGIC || uint32(fs.Type) == unix.RAMFS_MAGIC
-	d.FileSystem = uint64(st.Dev)
+	d.FileSystem = mounttable.FileSystemOf(path)
 	return d
 }
 
@@ -188,14 +189,14 @@ func poolsOf(c config.Config, runs bool) (out []Pool) {
 		}
 		var st unix.Stat_t
 		if unix.Stat(path, &st) == nil {
-			p.FileSystem, p.File = uint64(st.Dev), st.Ino
+			p.FileSystem, p.Subvolume, p.File = mounttable.FileSystemOf(path), uint64(st.Dev), st.Ino
 		}
 		if known[p.Pool] != "" {
 			p.Known = p.Pool
 		}
 		// The node forgets a path of a pool when it finds the pool under another one.
 		moved := func(q Pool) bool {
-			return q.Pool == byName[path] && p.Pool != q.Pool || q.File == p.File && q.FileSystem == p.FileSystem
+			return q.Pool == byName[path] && p.Pool != q.Pool || q.File == p.File && q.Subvolume == p.Subvolume
 		}
 		if slices.Contains(c.Pools, path) || !slices.ContainsFunc(out, moved) {
 			out = append(out, p)

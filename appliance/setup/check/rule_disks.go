@@ -26,7 +26,7 @@ type Dir struct {
 	Err        error  // why this user cannot write to it; nil: it can
 	Size, Free int64  // in bytes
 	InMemory   bool   // its content is lost when the machine restarts
-	FileSystem uint64 // the device number of its file system
+	FileSystem string // as mounttable.FileSystemOf
 	LUN        string // the device of a LUN of pmsApp that it lies on; empty: none
 }
 
@@ -37,7 +37,8 @@ type Pool struct {
 	Err        error
 	Known      ids.Pool      // the id of the pool that the node expects there; zero: none
 	Former     bool          // a pool was at this path once, so the node creates no new pool there
-	FileSystem uint64        // the device number of its file system
+	FileSystem string        // as mounttable.FileSystemOf
+	Subvolume  uint64        // its st_dev, within which File is unique
 	File       uint64        // its inode number: paths with the same number lead to the same directory
 	LUN        string        // the device of a LUN of pmsApp that it lies on; empty: none
 	Flush      time.Duration // how long a small durable write takes there; 0: it was not measured
@@ -126,7 +127,7 @@ func (f Facts) checkPools() (out []Finding) {
 		for _, q := range f.Pools[:i] {
 			switch {
 			case p.Err != nil || q.Err != nil:
-			case p.File == q.File && p.FileSystem == q.FileSystem:
+			case p.File == q.File && p.Subvolume == q.Subvolume:
 				out = append(out, newFinding(Error, "pools", "name it once", "%s and %s are the same place", q.Path,
 					p.Path))
 			case !p.Pool.IsZero() && p.Pool == q.Pool:
@@ -201,8 +202,8 @@ func (f Facts) checkPool(p Pool) (out []Finding) {
 		return finding(Warning, "mount its disk; the node goes on without it",
 			"it was a pool, and is empty now: is its disk mounted?")
 	}
-	getsSize := p.Pool.IsZero() && f.Config.NewPoolSize(p.Path) > 0
-	if p.Warning != "" && !(p.IsOnRoot && getsSize) {
+	isMeant := p.IsOnRoot && p.Pool.IsZero() && f.Config.MeansSystemDisk(p.Path)
+	if p.Warning != "" && !isMeant {
 		out = finding(Warning, "", "%s", p.Warning)
 	}
 	switch {

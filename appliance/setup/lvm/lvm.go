@@ -73,7 +73,7 @@ func (m Machine) findLVM(ctx context.Context, f *Found) error {
 	if err != nil {
 		return err
 	}
-	volumes, err := m.report(ctx, "lv", "vg_name,lv_name,lv_attr,lv_size,data_percent,pool_lv")
+	volumes, err := m.report(ctx, "lv", "vg_name,lv_name,lv_attr,lv_size,data_percent")
 	if err != nil {
 		return err
 	}
@@ -92,26 +92,15 @@ func (m Machine) findLVM(ctx context.Context, f *Found) error {
 		offer(Space{Name: group, Kind: VolumeGroup}, name, groups[group], percentOf(groups[group], 90))
 		for _, v := range volumes {
 			if v["vg_name"] == group && usablePool.MatchString(v["lv_attr"]) {
-				free := int64(v.number("lv_size") * (1 - v.number("data_percent")/100))
-				offer(Space{Name: group + "/" + v["lv_name"], Kind: ThinPool}, name+"-"+v["lv_name"], free,
-					min(percentOf(free, 50), unprovisioned(v, volumes)))
+				// The thin volume never has to grow, and its pool sizes itself inside it.
+				whole := (int64(v.number("lv_size")) + MinSize - 1) / MinSize * MinSize
+				unused := int64(v.number("lv_size") * (1 - v.number("data_percent")/100))
+				offer(Space{Name: group + "/" + v["lv_name"], Kind: ThinPool, Unused: unused}, name+"-"+v["lv_name"],
+					whole, whole)
 			}
 		}
 	}
 	return nil
-}
-
-// unprovisioned returns what is left of a thin pool when all its volumes are full. It is negative if the thin pool is
-// overprovisioned.
-func unprovisioned(thinPool row, volumes []row) int64 {
-	left := thinPool.number("lv_size")
-	for _, v := range volumes {
-		if v["vg_name"] == thinPool["vg_name"] && v["pool_lv"] == thinPool["lv_name"] {
-			left -= v.number("lv_size")
-		}
-	}
-
-	return int64(left)
 }
 
 // Activation returns the machine for package activation.

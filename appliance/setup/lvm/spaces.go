@@ -37,7 +37,9 @@ type Space struct {
 	Name      string `json:"name"` // of the volume group or pool, as in "pve/data"
 	Kind      Kind   `json:"kind"`
 	Free      int64  `json:"free"`      // the size of the largest device, in bytes
-	Suggested int64  `json:"suggested"` // a size that leaves space for others, in bytes
+	Suggested int64  `json:"suggested"` // in bytes; it leaves space for others if it is reserved
+	// Unused is how many bytes of a thin pool have no data. Its new volume is as large as the whole thin pool.
+	Unused int64 `json:"unused,omitempty"`
 }
 
 // Found is the result of Machine.Find: the free spaces, and the devices that were created earlier.
@@ -48,7 +50,7 @@ type Found struct {
 
 // offer adds a space if it is large enough. Both sizes are rounded down to a multiple of MinSize.
 func (f *Found) offer(s Space, free, suggested int64) {
-	if free >= MinSize {
+	if free >= MinSize && (s.Kind != ThinPool || s.Unused >= MinSize) {
 		s.Free = free / MinSize * MinSize
 		s.Suggested = max(1, suggested/MinSize) * MinSize
 		f.Spaces = append(f.Spaces, s)

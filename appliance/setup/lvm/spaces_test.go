@@ -67,9 +67,9 @@ func programs(program string, args []string) (string, error) {
 func TestFind(t *testing.T) {
 	const gib = 1 << 30
 	want := Found{Spaces: []Space{
-		{"/dev/pve/pmsapp", "pve", VolumeGroup, 15 * gib, 13 * gib},
-		{"/dev/pve/pmsapp-data", "pve/data", ThinPool, 40 * gib, 20 * gib},
-		{"/dev/zvol/rpool/pmsapp", "rpool", ZFS, 30 * gib, 19 * gib},
+		{"/dev/pve/pmsapp", "pve", VolumeGroup, 15 * gib, 13 * gib, 0},
+		{"/dev/pve/pmsapp-data", "pve/data", ThinPool, 100 * gib, 100 * gib, 40*gib + gib/2},
+		{"/dev/zvol/rpool/pmsapp", "rpool", ZFS, 30 * gib, 19 * gib, 0},
 	}, Made: []string{"/dev/used/pmsapp", "/dev/zvol/old/pmsapp"}}
 	got, err := withFiles(t, programs).Find(t.Context())
 	if d := cmp.Diff(want, got); d != "" || err != nil {
@@ -88,10 +88,10 @@ func TestFind(t *testing.T) {
 	}
 }
 
-func TestSuggestionKeepsAThinPoolFromBeingOverprovisioned(t *testing.T) {
+func TestThinVolumeIsAsLargeAsItsThinPoolWhateverGuestsHave(t *testing.T) {
 	const gib = 1 << 30
 
-	for guests, want := range map[int64]int64{0: 150, 340: 60, 400: 1, 900: 1} {
+	for _, guests := range []int64{0, 340, 400, 900} {
 		report := fmt.Sprintf(`{"report": [{"lv": [
 {"vg_name":"pve", "lv_name":"data", "lv_attr":"twi-aotz--", "lv_size":"%d", "data_percent":"25.00"},
 {"vg_name":"pve", "lv_name":"vm-100-disk-0", "lv_attr":"Vwi-a-tz--", "lv_size":"%d", "pool_lv":"data"},
@@ -110,8 +110,8 @@ func TestSuggestionKeepsAThinPoolFromBeingOverprovisioned(t *testing.T) {
 		}
 
 		got := found.Spaces[1]
-		if got.Kind != ThinPool || got.Suggested != want*gib {
-			t.Errorf("beside guests of %d GiB: expected a suggestion of %d GiB, got %+v", guests, want, got)
+		if got.Kind != ThinPool || got.Suggested != 400*gib || got.Unused != 300*gib {
+			t.Errorf("beside guests of %d GiB: expected 400 GiB, of which 300 are unused, got %+v", guests, got)
 		}
 	}
 }

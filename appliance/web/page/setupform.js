@@ -104,7 +104,7 @@ export function plan(m, ready) {
       wipe: disks.filter(d => d.tick.checked && d.sure()).map(d => d.path), ...created(), ...joined.read() }),
   })
   const created = () => {
-    const chosen = Object.groupBy(spaces.filter(s => s.tick.checked), s => s.path === m.directory?.path ? 'sizes' : 'create')
+    const chosen = Object.groupBy(spaces.filter(s => s.tick.checked && s.size() !== undefined), s => s.path === m.directory?.path ? 'sizes' : 'create')
     return Object.fromEntries(Object.entries(chosen).map(([key, all]) => [key, Object.fromEntries(all.map(s => [s.path, s.size()]))]))
   }
   const retell = () => {

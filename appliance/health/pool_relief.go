@@ -17,7 +17,8 @@ func (f Facts) advisor() func(Pool) warning.Relief {
 
 	return func(p Pool) warning.Relief {
 		r := advise(p.space())
-		out := warning.Relief{Writable: p.space().StillWritable(), Moves: len(r.Moves), Bound: p.space().TightestBound(),
+		out := warning.Relief{Writable: p.space().StillWritable(), Moves: len(r.Moves),
+			Bound:  p.space().TightestBound(),
 			Volume: r.Outgrown.Name, CanJoin: r.Way == capacity.JoinEmpty, CanRebuild: r.Way == capacity.JoinAll}
 		out.Do, out.Command = r.Step()
 

@@ -12,12 +12,18 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/setup/check"
 	"github.com/pmsapp/pmsapp/internal/mounttable"
 	"github.com/pmsapp/pmsapp/replication/replica"
-	"github.com/pmsapp/pmsapp/systemtest/rig/loop"
 )
 
-// rootOn returns the root of a machine on a new file system, and the path of the directory that may be proposed there.
-func rootOn(t *testing.T, fileSystem string, options ...string) (root, path string) {
-	root = loop.Mount(t, fileSystem, 6<<30, options...)
+// rootOnBtrfs returns the root of a machine on a new btrfs, and the path of the directory that may be proposed there.
+func rootOnBtrfs(t *testing.T, options string) (root, path string) {
+	const script = `truncate -s 6G "$1" && mkfs.btrfs -q $3 "$1" && mount -o loop "$1" "$2"`
+
+	image, root := filepath.Join(t.TempDir(), "image"), t.TempDir()
+	if out, err := exec.Command("sh", "-c", script, "sh", image, root, options).CombinedOutput(); err != nil {
+		t.Skipf("this user cannot make and mount btrfs here: %v: %s", err, out)
+	}
+	t.Cleanup(func() { _ = exec.Command("umount", "--lazy", root).Run() })
+
 	if err := os.Mkdir(filepath.Join(root, "srv"), 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +33,7 @@ func rootOn(t *testing.T, fileSystem string, options ...string) (root, path stri
 
 // Btrfs with mixed block groups copies on write like ZFS, and needs no other kernel module.
 func TestDirectoryThatCannotBeAPoolIsRefusedBeforeItExists(t *testing.T) {
-	root, path := rootOn(t, "btrfs", "--mixed")
+	root, path := rootOnBtrfs(t, "--mixed")
 
 	if got := proposeDirectory(Machine{}, root); got != nil {
 		t.Errorf("expected no offer, got %+v", got)
@@ -40,7 +46,7 @@ func TestDirectoryThatCannotBeAPoolIsRefusedBeforeItExists(t *testing.T) {
 }
 
 func TestDirectoryOnBtrfsIsASubvolumeOfTheSameFileSystem(t *testing.T) {
-	root, path := rootOn(t, "btrfs")
+	root, path := rootOnBtrfs(t, "")
 
 	if got := proposeDirectory(Machine{}, root); got == nil {
 		t.Error("expected an offer, got none")

@@ -201,7 +201,7 @@ func (p *pool) loadAutomaticSize() {
 		a.file, a.stored = record.TwoSlotRecord{}, sizeRecord{}
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		p.log.Warn("a pool's automatic size cannot be read; it begins anew", "pool", p.path, "err", err)
+		p.log.Warn("a pool's automatic size cannot be read; it begins again", "pool", p.path, "err", err)
 	}
 
 	a.mu.Lock()
@@ -241,13 +241,13 @@ func (p *pool) storeAutomaticSize() error {
 }
 
 // encodeFixed makes a block of a struct whose fields all have fixed sizes.
-func encodeFixed(magic string, value any) []byte {
+func encodeFixed[T poolspace.Bounds | sizeRecord](magic string, value T) []byte {
 	content, _ := binary.Append(nil, binary.BigEndian, value)
 
 	return record.EncodeBlock(magic, content)
 }
 
-func decodeFixed(magic string, block []byte, value any) error {
+func decodeFixed[T poolspace.Bounds | sizeRecord](magic string, block []byte, value *T) error {
 	content, err := record.DecodeBlock(magic, block)
 	if err == nil {
 		_, err = binary.Decode(content, binary.BigEndian, value)

@@ -55,13 +55,13 @@ func (p *pool) loadBounds(cfg Config) {
 		p.log.Warn("a pool's size and reserve cannot be read; set them again", "pool", p.path, "err", err)
 	}
 
-	p.boundsMu.Lock()
-	defer p.boundsMu.Unlock()
-
 	if p.isDirectory() {
 		p.fileSystem = mounttable.FileSystemOf(p.path)
 		p.isOnSystemDisk = mounttable.IsSameFileSystem(p.path, "/") || mounttable.IsSameFileSystem(p.path, cfg.Dir)
 	}
+
+	p.boundsMu.Lock()
+	defer p.boundsMu.Unlock()
 
 	switch {
 	case err == nil:
@@ -256,7 +256,8 @@ func (p *pool) describeBounds(i *PoolInfo) {
 		}
 	case *vfs.BlockDisk:
 		size, free := d.FS.Usage()
-		if _, free = below.Limit.Apply(size, free, time.Now()); b.Size > 0 {
+		_, free = below.Limit.Apply(size, free, time.Now())
+		if b.Size > 0 {
 			i.Bounds.Growable = max(free-i.Free, 0)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"testing"
 )
 
@@ -23,9 +22,8 @@ func MountExt4OfSize(t *testing.T, size int64) string {
 	return Mount(t, "ext4", size)
 }
 
-// Mount is like MountExt4OfSize for any kind of file system, with options for mkfs. It skips the test if the machine
-// lacks that kind.
-func Mount(t *testing.T, fileSystem string, size int64, options ...string) string {
+// Mount is like MountExt4OfSize for any kind of file system. It skips the test if the machine lacks that kind.
+func Mount(t *testing.T, fileSystem string, size int64) string {
 	t.Helper()
 
 	known, _ := os.ReadFile("/proc/filesystems")
@@ -47,7 +45,7 @@ func Mount(t *testing.T, fileSystem string, size int64, options ...string) strin
 		}
 	}
 
-	run(slices.Concat([]string{"mkfs." + fileSystem, "-q"}, options, []string{disk.Path})...)
+	run("mkfs."+fileSystem, "-q", disk.Path)
 	run("mount", disk.Path, mountPoint)
 	t.Cleanup(func() { run("umount", "--lazy", mountPoint) })
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -137,7 +138,10 @@ func TestMachineWithOneDiskKeepsItsReserve(t *testing.T) {
 	s.Must(s.Kill(leader))
 	check(t, s.disk, 0, int(s.filled), 1)
 	s.Must(s.Start(leader))
-	status = s.AwaitHealthy()
+	s.AwaitHealthy()
+	status = s.AwaitStatus("the reports of all pools", func(st api.Status) bool {
+		return !slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.Pools[0].State != api.PoolOK })
+	})
 	s.fill()
 
 	for i, mount := range s.mounts {

@@ -29,6 +29,8 @@ func TestPoolAtItsSizeHasAButtonThatRaisesIt(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	b.sees("is full")
+	b.press("Nodes and pools")
 	b.sees("it stops at its size of 64 MiB")
 	b.look("pool at its size")
 	b.press("Change the size or the reserve…")

@@ -60,6 +60,10 @@ func (f allowedFormats) mayStoreBounds() bool { return f.mayWrite(catalog.PoolBo
 // mayCompareDisks reports whether all nodes say how fast their disks are. An older one would pass for a fast one.
 func (f allowedFormats) mayCompareDisks() bool { return f.mayWrite(catalog.AutomaticSizesSince) }
 
+// maySizeItself reports whether a pool may have an automatic size, and a thin volume bounds. Older programs would
+// ignore both.
+func (f allowedFormats) maySizeItself() bool { return f.mayWrite(catalog.AutomaticSizesSince) }
+
 // formats returns what the replica may write. A replica that belongs to no pool may write none of these formats.
 func (r *replica) formats() allowedFormats {
 	if p := r.snapshots.maintainer.pool; p != nil {

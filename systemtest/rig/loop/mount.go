@@ -1,6 +1,7 @@
 package loop
 
 import (
+	"bytes"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,6 +19,18 @@ func MountExt4(t *testing.T) string {
 func MountExt4OfSize(t *testing.T, size int64) string {
 	t.Helper()
 
+	return Mount(t, "ext4", size)
+}
+
+// Mount is like MountExt4OfSize for any kind of file system. It skips the test if the machine lacks that kind.
+func Mount(t *testing.T, fileSystem string, size int64) string {
+	t.Helper()
+
+	known, _ := os.ReadFile("/proc/filesystems")
+	if _, err := exec.LookPath("mkfs." + fileSystem); err != nil || !bytes.Contains(known, []byte(fileSystem)) {
+		t.Skipf("this machine cannot make and mount %s", fileSystem)
+	}
+
 	dir := t.TempDir()
 	disk := New(t, filepath.Join(dir, "disk"), filepath.Join(dir, "disk.image"), size)
 	mountPoint := filepath.Join(dir, "mounted")
@@ -32,7 +45,7 @@ func MountExt4OfSize(t *testing.T, size int64) string {
 		}
 	}
 
-	run("mkfs.ext4", "-q", disk.Path)
+	run("mkfs."+fileSystem, "-q", disk.Path)
 	run("mount", disk.Path, mountPoint)
 	t.Cleanup(func() { run("umount", "--lazy", mountPoint) })
 

@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/nodes/drill"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/internal/input"
 	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
@@ -186,7 +187,7 @@ func (m *Manager) planWithoutPool(node, pool string) plan {
 
 		for _, v := range m.cfg.Cluster.State().Volumes {
 			p, hasReplica := n.PoolWithID(catalog.PlaceOn(v.Replicas, n.ID).Pool)
-			if hasReplica && v.ServedBy == n.ID && (p.Path == pool || p.ID.String() == pool) {
+			if hasReplica && v.ServedBy == n.ID && (p.Path == input.DiskPath(pool) || p.ID.String() == pool) {
 				volumes = append(volumes, v.Name)
 			}
 		}

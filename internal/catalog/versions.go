@@ -414,6 +414,8 @@ const (
 
 // Version 29 (release 0.9.0) lets pools size themselves, and stops a replaced site whenever its standby calls.
 const (
+	// From DiskSpeedsSince on, all nodes report the speed of their disks with their answers to writes.
+	DiskSpeedsSince = 29
 	// AutomaticSizesSince adds the automatic size of a pool that shares its space.
 	AutomaticSizesSince = 29
 	// LiftedRevocationsSince adds RecordRevocations.AreLifted.

@@ -58,7 +58,7 @@ func (f allowedFormats) mayRecordSectorSize() bool { return f.mayWrite(catalog.S
 func (f allowedFormats) mayStoreBounds() bool { return f.mayWrite(catalog.PoolBoundsSince) }
 
 // mayCompareDisks reports whether all nodes say how fast their disks are. An older one would pass for a fast one.
-func (f allowedFormats) mayCompareDisks() bool { return f.mayWrite(catalog.AutomaticSizesSince) }
+func (f allowedFormats) mayCompareDisks() bool { return f.mayWrite(catalog.DiskSpeedsSince) }
 
 // maySizeItself reports whether a pool may have an automatic size, and a thin volume bounds. Older programs would
 // ignore both.

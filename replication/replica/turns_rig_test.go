@@ -224,7 +224,7 @@ func (s *turnsSite) addNode() {
 }
 
 func (s *turnsSite) mayWrite(version int) bool {
-	return version < catalog.AutomaticSizesSince || !s.isUpgrading.Load()
+	return version < catalog.DiskSpeedsSince || !s.isUpgrading.Load()
 }
 
 func (s *turnsSite) setSpeed(speed diskSpeed) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
 	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/internal/mounttable"
 )
 
 // localDisk is the file system of this machine.
@@ -30,10 +31,8 @@ const maxSystemReserve = 1 << 30
 // returns ErrFull when n more bytes would leave too little free. The reserve is a tenth of the file system, but at most
 // maxSystemReserve. Writes below largeUpload are not checked.
 func (d localDisk) checkSystemReserve(dir string, n int) error {
-	var ours, theirs unix.Stat_t
 	var space unix.Statfs_t
-	if n < largeUpload || unix.Stat(d.own, &ours) != nil || unix.Stat(dir, &theirs) != nil || ours.Dev != theirs.Dev ||
-		unix.Statfs(dir, &space) != nil {
+	if n < largeUpload || !mounttable.IsSameFileSystem(d.own, dir) || unix.Statfs(dir, &space) != nil {
 		return nil
 	}
 	if unit := uint64(space.Frsize); space.Bavail*unit >= uint64(n)+min(space.Blocks*unit/10, maxSystemReserve) {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"encoding/json"
+	"fmt"
 	"time"
 )
 
@@ -161,8 +162,8 @@ type Volume struct {
 	// State is a word such as "serving", "holding" or "waiting". The field Reason explains it.
 	State  string `json:"state"`
 	Reason string `json:"reason,omitempty"`
-	// Remark says that the volume is larger than any pool of one of its nodes. Only the answer to the call that has
-	// created it has this.
+	// Remark says that the volume lacks replicas, or is larger than any pool of one of its nodes. Only the answer to
+	// the call that has created it has this.
 	Remark string `json:"remark,omitempty"`
 	// Used estimates the allocated bytes of one replica: what hosts have written and not discarded. Snapshots is the
 	// additional space in that pool for the volume's snapshots. Both are the maximum over the in-sync replicas, and may
@@ -291,6 +292,21 @@ func (v Volume) Missing() (n int) {
 		}
 	}
 	return max(n, 0)
+}
+
+// DescribeMissing says for people that the volume lacks replicas. It is empty if none is missing.
+func (v Volume) DescribeMissing() string {
+	if v.Missing() == 0 {
+		return ""
+	}
+
+	copies := "only one copy"
+	if count := v.Wanted - v.Missing(); count > 1 {
+		copies = fmt.Sprintf("only %d copies", count)
+	}
+
+	return fmt.Sprintf("%s is degraded: it has %s instead of %d, until another node can take a replica.", v.Name,
+		copies, v.Wanted)
 }
 
 // Replica is a volume's copy on one node.

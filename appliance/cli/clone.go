@@ -97,6 +97,8 @@ func (e *env) clone(n api.NewClone) error {
 		if err != nil {
 			return err
 		}
+		defer e.noteRemark(v)
+
 		return e.show(v, func(w io.Writer) { printClone(w, v, n) })
 	})
 }

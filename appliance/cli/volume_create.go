@@ -94,8 +94,9 @@ func (cmd volumeCreateCmd) Run(e *env) error {
 
 // noteRemark prints the remark on a new volume to standard error, where scripts do not parse it.
 func (e *env) noteRemark(v api.Volume) {
-	if v.Remark != "" && !e.JSON {
-		e.note("Note: %s", escapeControls(v.Remark))
+	remark := cmp.Or(v.Remark, v.DescribeMissing()) // The last answer of an import has no remark.
+	if remark != "" && !e.JSON {
+		e.note("Note: %s", escapeControls(remark))
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 func (b *Backend) CreateShare(ctx context.Context, request string, w api.NewVolume) (api.Share, error) {
 	share, err := b.createShare(ctx, request, w)
 	if err == nil {
-		share.Remark = b.Storage.SizeRemark(ctx, share.Volume)
+		share.Remark = b.remarkOnNew(ctx, share.Volume)
 	}
 
 	return share, err

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -44,7 +45,53 @@ func (s *State) Provisioned() map[ids.Pool]Provisioned {
 	for _, t := range s.Trash {
 		add(t.Volume, true)
 	}
+	if s.Upgraded >= DegradedCreationSince {
+		s.addMissingReplicas(out)
+	}
 	return out
+}
+
+// addMissingReplicas counts each missing replica in the least provisioned pool that could get it. Otherwise new volumes
+// could take the space that a returning node needs for the replicas that it lacks.
+func (s *State) addMissingReplicas(sums map[ids.Pool]Provisioned) {
+	var degraded []Volume
+	for _, v := range s.Volumes {
+		if v.MissingReplicas() > 0 && v.Hidden == nil {
+			degraded = append(degraded, v)
+		}
+	}
+
+	slices.SortFunc(degraded, func(a, b Volume) int { return slices.Compare(a.ID[:], b.ID[:]) })
+
+	for _, v := range degraded {
+		places := s.placesForMissing(v)
+		slices.SortStableFunc(places, func(a, b Place) int { return cmp.Compare(sums[a.Pool].All, sums[b.Pool].All) })
+
+		var chosen []Place
+		for _, p := range places {
+			if len(chosen) < v.MissingReplicas() && !HasNode(chosen, p.Node) {
+				chosen = append(chosen, p)
+				sums[p.Pool] = Provisioned{sums[p.Pool].All + v.Size, sums[p.Pool].Trash}
+			}
+		}
+	}
+}
+
+// placesForMissing returns the pools that could get a further replica of a volume, in a fixed order.
+func (s *State) placesForMissing(v Volume) (places []Place) {
+	for _, n := range s.NodesByName() {
+		if n.Draining || HasNode(v.Replicas, n.ID) || HasNode(v.Retired, n.ID) {
+			continue
+		}
+
+		for _, p := range n.Pools {
+			if !p.Draining && v.AllowsClass(s.ClassOf(p.ID)) {
+				places = append(places, Place{Node: n.ID, Pool: p.ID})
+			}
+		}
+	}
+
+	return places
 }
 
 // checkProvisioning returns an error if provisioning additional bytes (the parameter more) would exceed the

@@ -53,6 +53,8 @@ type View struct {
 	MayKeepBlocks bool
 	// MayMarkProgress tells whether the upgrade to ProgressMarksSince is finished.
 	MayMarkProgress bool
+	// MayCreateDegraded tells whether the upgrade to DegradedCreationSince is finished.
+	MayCreateDegraded bool
 
 	state *State // the state that the view shows; nil in views that tests make themselves
 }
@@ -117,7 +119,9 @@ func (s *State) NodesView() *View {
 		Rooms:            s.Rooms(),
 		MayKeepBlocks:    s.Upgraded >= KeptBlocksSince,
 		MayMarkProgress:  s.Upgraded >= ProgressMarksSince,
-		state:            s,
+
+		MayCreateDegraded: s.Upgraded >= DegradedCreationSince,
+		state:             s,
 	}
 
 	v.HasVirtualAddress = s.Overrides.Virtual.IsSet()

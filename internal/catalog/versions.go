@@ -420,4 +420,6 @@ const (
 	LiftedRevocationsSince = 29
 	// From untimedContactSince on, Invitation.AwaitsContact never runs out.
 	untimedContactSince = 29
+	// From DegradedCreationSince on, any volume may begin with missing replicas, and these count as provisioned.
+	DegradedCreationSince = 29
 )

@@ -12,7 +12,7 @@ import (
 
 type (
 	// CreateVolume adds a volume whose replicas exist already (invariant 15). It succeeds if the same volume exists.
-	// For a clone, Volume.Wanted may be higher than the number of replicas: the leader adds the others later.
+	// Volume.Wanted may be higher than the number of replicas: the leader adds the others later.
 	CreateVolume struct {
 		Epoch  uint64           `json:"Epoch"`
 		Volume Volume           `json:"Volume"`
@@ -104,8 +104,9 @@ func (s *State) createVolume(c Command, b CreateVolume) error {
 	v.RestoredBackup, v.Withheld, v.UserQuotas = nil, nil, nil
 	v.ServedOn, v.WithLeader, v.Follows, v.Use = ids.Node{}, false, ids.Node{}, UseUnknown
 	v.GuardsMounts = s.Upgraded >= mountGuardSince && !v.Share && !v.Restoring.IsFromBackup() && v.Standby == nil
-	if v.Source == nil { // a clone may have fewer replicas at first than it is to have
-		v.Wanted, v.Flatten = 0, false
+	v.Flatten = v.Flatten && v.Source != nil
+	if v.Source == nil && s.Upgraded < DegradedCreationSince {
+		v.Wanted = 0
 	}
 	s.wantMore(&v)
 	s.setVolume(v)
@@ -133,6 +134,8 @@ func (s *State) checkNewVolume(v Volume) error {
 		return invalid("volume %s: regions of %d bytes", v.Name, v.Region)
 	case len(v.Replicas) < 1 || len(v.Replicas) > MaxReplicas:
 		return invalid("volume %s: %d replicas", v.Name, len(v.Replicas))
+	case s.Upgraded >= DegradedCreationSince && (v.Wanted < 0 || v.Wanted > MaxReplicas):
+		return invalid("%s: %d replicas, not 1 to %d", v.Name, v.Wanted, MaxReplicas)
 	case slices.Contains(s.Deleted, v.ID) || s.Trash[v.ID].Since != 0:
 		return fmt.Errorf("volume %s was deleted: %w", v.Name, ErrNoVolume)
 	}

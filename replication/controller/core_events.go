@@ -158,6 +158,8 @@ type (
 		Settings []catalog.Body
 		// Replicas is how many replicas the volume gets, 1 to 3.
 		Replicas int
+		// MayBeDegraded lets the volume begin with fewer replicas, if the nodes or pools for the others are away.
+		MayBeDegraded bool
 		// On lists the nodes for the replicas. If it is empty, Core chooses the nodes with the most free space.
 		On []ids.Node
 		// Space has the free space of the pools at present. A pool that is not listed is not chosen.

@@ -119,8 +119,19 @@ func (c *Core) placesForNew(ev *CreateVolume) ([]catalog.Place, error) {
 		return nil, e.because("%w, on %d nodes (the volume needs %d)", ErrOverProvisioned, tight, ev.Replicas)
 	}
 
-	return nil, e.because("%w: %d can be reached and have space, and the volume needs %d", ErrNoPlace, len(places),
-		ev.Replicas)
+	why := ""
+	if ev.MayBeDegraded && c.lacksOnlyAbsentNodes(places, e.Refused, ev.Replicas) {
+		why = c.whyNotDegraded(ev)
+		if why == "" {
+			return places, nil
+		}
+	}
+	if ev.MayBeDegraded && why == "" && e.countOverProvisioned() > 0 { // That, and not the absence, is the obstacle.
+		return nil, e.because("%w", ErrOverProvisioned)
+	}
+
+	return nil, e.because("%w: %d can be reached and have space, and the volume needs %d%s", ErrNoPlace, len(places),
+		ev.Replicas, why)
 }
 
 // placeToAdd chooses the place for a replica that an admin asks for. If the request names a node or a pool, that is

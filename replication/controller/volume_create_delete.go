@@ -64,6 +64,12 @@ func (c *Core) createVolume(ev CreateVolume) {
 		c.emit(Reply{Request: ev.Request, Err: err})
 		return
 	}
+
+	v.Wanted = 0 // The catalog counts the replicas, unless some are missing.
+	if len(places) < ev.Replicas {
+		v.Wanted = ev.Replicas
+	}
+
 	c.makeReplicas(&volumeCreation{request: ev.Request, volume: v, settings: ev.Settings, limits: ev.Limits}, places)
 }
 
@@ -170,6 +176,10 @@ func (c *Core) replyIfCreated(m *volumeCreation) bool {
 		return false
 	}
 	c.forgetCreation(m)
+	if tv.Source == nil && tv.MissingReplicas() > 0 { // No admin is about to choose the place.
+		c.autoMoves.missing[tv.ID] = c.now - missingPause
+	}
+
 	a := c.cloneOriginArgs(tv)
 	a.Count = int64(len(tv.Replicas))
 	c.logEvent(event.VolumeCreated, tv.ID, ids.Node{}, a)

@@ -104,7 +104,7 @@ export function form(f) {
       await refresh()
       e.dispatchEvent(new Event('done'))
       f.done?.(answer, values)
-      if (answer?.remark) notice('The volume cannot be filled yet', answer.remark)
+      if (answer?.remark) notice('The volume is created, but note this', answer.remark)
       if (answer?.doubts) notice('The change is saved, but a setting cannot work', answer.doubts.map(d => sentence(d.text)))
     } catch (err) {
       reopen(e.closest('dialog'))

@@ -3,6 +3,7 @@ package program
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
@@ -14,6 +15,18 @@ func CreateVolume(ctx context.Context, c *local.Cluster, v api.NewVolume) (made 
 		made, err = c.Client().CreateVolume(ctx, v)
 		return err
 	})
+	if err != nil || made.Missing() == 0 {
+		return made, err
+	}
+
+	// On a busy machine a node may have been out of reach just then.
+	err = local.Wait(ctx, "the missing replicas", local.Timeout, func(ctx context.Context) (_ bool, err error) {
+		made, err = c.Client().Volume(ctx, v.Name)
+		isBehind := func(r api.Replica) bool { return r.State != api.ReplicaInSync }
+
+		return err == nil && made.Missing() == 0 && !slices.ContainsFunc(made.Replicas, isBehind), err
+	})
+
 	return made, err
 }
 

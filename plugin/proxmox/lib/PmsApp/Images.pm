@@ -64,10 +64,17 @@ sub create_near {
     my %preference = PmsApp::Home::preference($disk->{client}, $disk->{scfg});
     if (%preference) {
         my ($answer, $refusal) = $disk->{client}->ask('POST', $path, { %$body, %preference });
-        return $answer if !$refusal;
+        return log_remark($answer) if !$refusal;
         die $refusal->{text} if $refusal->{status} != 404;
     }
-    return $disk->{client}->call('POST', $path, $body);
+    return log_remark($disk->{client}->call('POST', $path, $body));
+}
+
+# log_remark writes the remark on a new volume to the task's log, such as that it has one copy. It returns the volume.
+sub log_remark {
+    my ($volume) = @_;
+    warn "pmsApp: $volume->{remark}\n" if $volume->{remark};
+    return $volume;
 }
 
 # state_name returns the name of a new disk for a guest's RAM. Proxmox names it after the snapshot, whose name may end

@@ -66,6 +66,7 @@ sub begin {
         PmsApp::Backup::Log::line("$disk->{name} gets only $has of $wants replicas. When more nodes work, add one: "
             . "pmsapp volume replica add $disk->{volume}")
             if $has < $wants && !$plan->{is_copy};
+        PmsApp::Backup::Replicas::log_missing($disk);
     }
     return;
 }

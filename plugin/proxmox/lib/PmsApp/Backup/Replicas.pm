@@ -7,6 +7,7 @@ use warnings;
 
 use List::Util qw(first);
 
+use PmsApp::Backup::Log;
 use PmsApp::Class;
 use PmsApp::Disk;
 
@@ -16,7 +17,7 @@ sub wanted {
 }
 
 # fitted returns a disk whose storage has the options with which the cluster can make its volume now, with at most $most
-# replicas. The capacity has no size if too few nodes have a pool that works. A full pool lowers nothing.
+# replicas. The capacity has no size if the cluster could not even create it degraded. A full pool lowers nothing.
 sub fitted {
     my ($disk, $most) = @_;
     my %scfg = %{ $disk->{scfg} };
@@ -29,6 +30,16 @@ sub fitted {
     $scfg{'pmsapp-replicas'} = $replicas if $replicas < wanted($disk);
     $scfg{'pmsapp-class'} = 'any' if defined($scfg{'pmsapp-class'}) && !$has_nodes->($replicas, $scfg{'pmsapp-class'});
     return PmsApp::Disk->new($disk->{storeid}, \%scfg, $disk->{volname});
+}
+
+# log_missing says so if the volume of a disk has begun degraded.
+sub log_missing {
+    my ($disk) = @_;
+    my $volume = $disk->find() or return;
+    my ($has, $wants) = (scalar(@{ $volume->{replicas} // [] }), $volume->{replicas_wanted} // 0);
+    PmsApp::Backup::Log::line("$disk->{name} has only $has of $wants copies, until another node can take a replica")
+        if $has < $wants;
+    return;
 }
 
 1;

@@ -142,6 +142,7 @@ func (c *call) applyExportRule(ctx context.Context, e *Export) error {
 		cred.Groups = slices.Concat(cred.Groups, c.srv.cfg.Groups(ctx, cred.UID))
 	}
 	c.user = c.rule.user(cred)
+	c.caller.UID = c.user.uid
 	return nil
 }
 

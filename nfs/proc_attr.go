@@ -98,7 +98,8 @@ func (c *call) grantedAccess(f File) (uint32, error) {
 	return c.user.access(f.Attr, c.rule.ReadOnly) & c.user.access(live, c.rule.ReadOnly), nil
 }
 
-// fsstat answers FSSTAT (RFC 1813 3.3.18) with the share's total and free bytes and inodes.
+// fsstat answers FSSTAT (RFC 1813 3.3.18) with the share's total and free bytes and inodes. Unlike in the RFC, the
+// caller's quota limits them, because file managers know no other way to show it.
 func (c *call) fsstat(ctx context.Context) error {
 	var st Statfs
 	ok, err := c.putStatusAndAttr(ctx, func() (err error) {
@@ -106,6 +107,10 @@ func (c *call) fsstat(ctx context.Context) error {
 		return err
 	})
 	if ok {
+		if limiter, hasQuotas := c.share.(QuotaLimiter); hasQuotas {
+			st = limiter.WithinQuota(st, c.user.uid)
+		}
+
 		// As with a quota on ZFS, the size shrinks by what the pools lack. Then clients get the right figures for both
 		// used and free space, whichever fields they calculate them from.
 		total := st.Total - st.Free + st.Avail

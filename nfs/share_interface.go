@@ -125,6 +125,7 @@ type Caller struct {
 	Client netip.Addr // without the port, because a client may reconnect from another one
 	XID    uint32     // the transaction id of the RPC call
 	Sum    uint64     // checksum of program, version, procedure, credentials and arguments
+	UID    uint32     // the user, after squashing
 }
 
 // Name is an entry of a directory. Package nfs has checked the field Name: it has 1 to nfs3.MaxName bytes, contains
@@ -305,6 +306,12 @@ type ReaddirResult struct {
 type Statfs struct {
 	Total, Free, Avail           uint64
 	Files, FilesFree, FilesAvail uint64
+}
+
+// QuotaLimiter is implemented by shares whose users can have quotas.
+type QuotaLimiter interface {
+	// WithinQuota returns the part of a share's space that a user has. It answers from memory.
+	WithinQuota(all Statfs, uid uint32) Statfs
 }
 
 // Locker is implemented by shares that keep byte-range locks. The locks survive a failover, so clients never have to

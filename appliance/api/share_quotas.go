@@ -19,6 +19,8 @@ type UserUsage struct {
 	Used  int64  `json:"used"`
 	Limit int64  `json:"limit,omitempty"` // absent: the user has no limit
 	Near  bool   `json:"near,omitempty"`  // at least 90 % of the limit are used
+	// AtLimit says that the user's writes are refused, because less than 1 MiB of the limit is left.
+	AtLimit bool `json:"at_limit,omitempty"`
 }
 
 var SetQuotaEndpoint = postTo[SetQuota, Share](row{

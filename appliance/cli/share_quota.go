@@ -61,8 +61,8 @@ func showUsers(line func(k, format string, a ...any), s api.Share) {
 			text += ", no limit"
 		}
 
-		if u.Near && u.Used >= u.Limit {
-			text += ", at the limit"
+		if u.AtLimit {
+			text += ", at the limit: writes are refused"
 		} else if u.Near {
 			text += ", near the limit"
 		}

@@ -32,11 +32,11 @@ func quotasNear(f Facts) (out []warning.Warning) {
 			}
 
 			levels.Count++
-			if u.Used >= u.Limit {
+			if u.IsAtLimit() {
 				levels.Full++
 			}
 			if levels.Count <= maxNamedUsers {
-				level := warning.QuotaLevel{UID: u.UID, Percent: u.Percent(), Limit: u.Limit}
+				level := warning.QuotaLevel{UID: u.UID, Percent: u.Percent(), Limit: u.Limit, AtLimit: u.IsAtLimit()}
 				levels.First = append(levels.First, level)
 			}
 		}

@@ -90,6 +90,10 @@ const NearQuota = 90
 // IsNear tells whether the user is near the limit, or beyond it.
 func (u UserUsage) IsNear() bool { return u.Percent() >= NearQuota }
 
+// IsAtLimit tells whether the user's writes are refused. Clients write up to 1 MiB at a time, so that begins before the
+// last byte is used.
+func (u UserUsage) IsAtLimit() bool { return u.IsNear() && u.Limit-u.Used < 1<<20 }
+
 // Percent returns how much of the limit is used, rounded down. It is 0 without a limit.
 func (u UserUsage) Percent() int64 {
 	if u.Limit == Unlimited {

@@ -67,6 +67,9 @@ func (s *Share) applyOnceAfter(ctx context.Context, c nfs.Caller, first []filetr
 			return filetree.Result{}, s.afterConfirm(ctx, err)
 		}
 	}
+	if c.Client.IsValid() && addsName(t, &o) && !s.mayAddNames(t, c.UID) { // An admin's work has no client.
+		return filetree.Result{}, s.afterConfirm(ctx, nfs3.ErrDQuot)
+	}
 	return s.commitOps(ctx, append(first, o)...)
 }
 

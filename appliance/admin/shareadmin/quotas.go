@@ -49,7 +49,8 @@ func (b *Backend) SetQuota(ctx context.Context, request, name string, q api.SetQ
 func usersOf(st *catalog.State, share ids.Volume) (shown []api.UserUsage) {
 	all := st.UserUsages(share)
 	for _, u := range all[:min(len(all), maxShownUsers)] {
-		shown = append(shown, api.UserUsage{UID: u.UID, Used: u.Used, Limit: u.Limit, Near: u.IsNear()})
+		shown = append(shown, api.UserUsage{UID: u.UID, Used: u.Used, Limit: u.Limit, Near: u.IsNear(),
+			AtLimit: u.IsAtLimit()})
 	}
 
 	return shown

@@ -85,8 +85,8 @@ var CatalogFull = declare(declaration[CatalogUsage]{
 		return description{
 			summary: fmt.Sprintf("have %d %% of the files that a cluster can hold", a.Percent),
 			who:     "the shares",
-			text: fmt.Sprintf("the catalog is %d %% full of the files of shares; at 100 %% no file can be created",
-				a.Percent),
+			text: fmt.Sprintf("the catalog is %d %% full of the files of shares; from 90 %% users with a quota can "+
+				"create no file, and at 100 %% nobody can", a.Percent),
 			steps: []Step{
 				detail("Find the shares that have the most files"),
 				advise("Pack small files into archives, or move them to another cluster"),

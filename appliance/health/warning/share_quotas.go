@@ -2,6 +2,7 @@ package warning
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
@@ -18,6 +19,22 @@ type QuotaLevel struct {
 	UID     uint32 `json:"uid"`
 	Percent int64  `json:"percent"`
 	Limit   int64  `json:"limit"`
+	AtLimit bool   `json:"at_limit,omitempty"` // the user's writes are refused
+}
+
+func (a QuotaLevels) summary() string {
+	first := slices.IndexFunc(a.First, func(u QuotaLevel) bool { return u.AtLimit })
+
+	switch {
+	case a.Full == 1 && first >= 0:
+		return fmt.Sprintf("refuses the writes of user %d, who is at the quota", a.First[first].UID)
+	case a.Full > 1:
+		return fmt.Sprintf("refuses the writes of %d users, who are at their quotas", a.Full)
+	case a.Count > 1:
+		return fmt.Sprintf("has %d users near their quotas", a.Count)
+	}
+
+	return fmt.Sprintf("has user %d near the quota", a.First[0].UID)
 }
 
 // QuotaNear warns that users of a share have used all or most of their quotas. Its subject is a volume.
@@ -29,14 +46,14 @@ var QuotaNear = declare(declaration[QuotaLevels]{
 	describe: func(s Subject, a QuotaLevels) description {
 		var users []string
 		for _, u := range a.First {
-			users = append(users, fmt.Sprintf("user %d has used %d %% of %s", u.UID, u.Percent, humanize.Size(u.Limit)))
+			users = append(users, fmt.Sprintf("user %d has used %d %% of %s", u.UID, u.Percent, humanize.Size(u.Limit))+
+				textIf(u.AtLimit, " (writes are refused)", ""))
 		}
 
 		return description{
-			summary: textIf(a.Count > 1, fmt.Sprintf("has %d users near their quotas", a.Count),
-				fmt.Sprintf("has user %d near the quota", a.First[0].UID)),
-			who:  "share " + s.Name,
-			text: "in share " + s.Name + ", " + humanize.Abridged(users, a.Count),
+			summary: a.summary(),
+			who:     "share " + s.Name,
+			text:    "in share " + s.Name + ", " + humanize.Abridged(users, a.Count),
 			steps: []Step{
 				advise("Have files deleted, or raise the quota",
 					fmt.Sprintf("pmsapp share quota %s SIZE --user %d", s.Name, a.First[0].UID)),

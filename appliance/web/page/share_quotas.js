@@ -24,7 +24,7 @@ const quotaButton = s => dialogButton(`Set a quota in ${s.name}`, () => form({
 /** @type {(u: UserUsage) => any} */
 function stateOf(u) {
   if (!u.near || !u.limit) return ''
-  return u.used >= u.limit ? badge('bad', 'at the limit') : badge('busy', 'near the limit')
+  return u.at_limit ? badge('bad', 'at the limit: writes are refused') : badge('busy', 'near the limit')
 }
 
 /**

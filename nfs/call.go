@@ -143,6 +143,7 @@ func (c *call) applyExportRule(ctx context.Context, e *Export) error {
 	}
 	c.user = c.rule.user(cred)
 	c.caller.UID = c.user.uid
+	c.srv.users.record(e.ID, c.from.stable, c.user, time.Now())
 	return nil
 }
 

@@ -29,6 +29,8 @@ type MountUse struct {
 	Server    netip.Addr    `json:"server"`    // the address that the client calls
 	Idle      time.Duration `json:"idle"`      // the time since its last call
 	Connected bool          `json:"connected"` // the connection of that call is still open
+	// ExpiresIn is how much longer the mount of a program that has ended is remembered. It is 0 for all others.
+	ExpiresIn time.Duration `json:"expires_in,omitempty"`
 }
 
 type mountKey struct {
@@ -92,8 +94,13 @@ func (m *mountUsage) list(open map[uint64]bool, now time.Time) (all []MountUse) 
 			continue
 		}
 
-		all = append(all, MountUse{Share: key.share, Client: key.source, Server: key.server,
-			Idle: now.Sub(activity.called), Connected: open[activity.conn]})
+		use := MountUse{Share: key.share, Client: key.source, Server: key.server,
+			Idle: now.Sub(activity.called), Connected: open[activity.conn]}
+		if !use.Connected && activity.connected.Sub(activity.called) < idleDisconnect {
+			use.ExpiresIn = idleDisconnect - now.Sub(activity.connected)
+		}
+
+		all = append(all, use)
 	}
 
 	return all

@@ -73,6 +73,7 @@ type Server struct {
 	drains  callTracker
 	mounts  mountList
 	usage   mountUsage
+	users   recentUsers
 	load    loadCounters
 
 	portRefusals portRefusals

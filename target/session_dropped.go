@@ -17,6 +17,12 @@ const (
 
 type droppedKey struct{ initiator, target string }
 
+// DroppedSession is a session that has recently ended without a logout.
+type DroppedSession struct {
+	Login
+	ExpiresIn time.Duration // how much longer it is remembered
+}
+
 type droppedSession struct {
 	login Login
 	ended time.Time
@@ -54,13 +60,13 @@ func (d *droppedSessions) expire(now time.Time) {
 	maps.DeleteFunc(d.all, func(_ droppedKey, s droppedSession) bool { return now.Sub(s.ended) > droppedLifetime })
 }
 
-func (d *droppedSessions) list(now time.Time) (all []Login) {
+func (d *droppedSessions) list(now time.Time) (all []DroppedSession) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
 	d.expire(now)
 	for _, s := range d.all {
-		all = append(all, s.login)
+		all = append(all, DroppedSession{s.login, droppedLifetime - now.Sub(s.ended)})
 	}
 
 	return all
@@ -68,4 +74,4 @@ func (d *droppedSessions) list(now time.Time) (all []Login) {
 
 // DroppedSessions returns the logins of the sessions that have recently ended without a logout, in no order. Their
 // initiators have probably just lost the connection, and will come back.
-func (s *Server) DroppedSessions() []Login { return s.dropped.list(time.Now()) }
+func (s *Server) DroppedSessions() []DroppedSession { return s.dropped.list(time.Now()) }

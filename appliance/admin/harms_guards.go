@@ -35,6 +35,8 @@ func (b *Backend) Guards() []api.Guard {
 		api.NewGuard(api.SetSnapshotEndpoint, b.harmsOfLongerLock),
 
 		api.NewGuard(api.FinishImportEndpoint, b.harmsOfImportsExport),
+		api.NewGuard(api.ExportLUNEndpoint, b.harmsOfPlannedExport),
+		api.NewGuard(api.ExportShareEndpoint, b.harmsOfPlannedRule),
 		api.NewGuard(api.RemoveSecondFactorEndpoint, b.harmsOfSecondFactorRemoval),
 		api.NewGuard(api.AcceptFilesEndpoint, b.harmsOfUncertainFiles),
 		api.NewGuard(api.TakeKeptBlocksEndpoint, b.harmsOfKeptBlocks),

@@ -70,7 +70,8 @@ func (b *Backend) usage(ctx context.Context, st *catalog.State) harms.Usage {
 	}
 
 	for _, m := range b.NFS.MountsInUse() {
-		uses = append(uses, harms.Use{Volume: m.Share, Host: m.Client.String(), Address: m.Client})
+		uses = append(uses, harms.Use{Volume: m.Share, Host: m.Client.String(), Address: m.Client,
+			ExpiresIn: m.ExpiresIn})
 	}
 
 	uncertainty := func(id ids.Volume) string {
@@ -94,7 +95,7 @@ func sessionUses(st *catalog.State, sessions []api.Session) (all []harms.Use) {
 	add := func(volume ids.Volume, snapshot ids.ID, s api.Session) {
 		all = append(all, harms.Use{Volume: volume, Snapshot: snapshot, Host: cmp.Or(s.Host, s.Machine, s.Initiator),
 			Initiator: s.Initiator, Address: s.Address(), RequiresCHAP: s.RequiresCHAP, IsMutual: s.MutualCHAP,
-			HasOutdatedSecret: s.OutdatedSecret})
+			HasOutdatedSecret: s.OutdatedSecret, ExpiresIn: time.Duration(s.ExpiresIn * float64(time.Second))})
 	}
 
 	for use := range singlepath.PathsOf(st, map[ids.Node][]api.Session{{}: sessions}).Uses() {

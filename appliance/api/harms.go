@@ -119,6 +119,11 @@ func RefuseHarms(ctx context.Context, harms ...Harm) error {
 		return nil
 	}
 
+	return RefusalOf(harms)
+}
+
+// RefusalOf returns the refusal of some harms.
+func RefusalOf(harms []Harm) *Error {
 	var texts []string
 	for _, h := range harms {
 		texts = append(texts, h.Text)

@@ -172,6 +172,19 @@ func (e *env) confirmIrreversible(effect, question string, check func() error) e
 	})
 }
 
+// confirmReduction is confirmIrreversible for a command that gives up backups or recovery points. The acceptance of
+// that harm answers the question, too. A purge must not use it.
+func (e *env) confirmReduction(effect, question string) error {
+	switch {
+	case slices.Contains(e.Accept, api.ReducesProtection):
+		return nil
+	case !e.Yes && e.promptTerminal() == nil:
+		return fmt.Errorf("%s: use --yes if that is what you want, or --accept %s", effect, api.ReducesProtection)
+	}
+
+	return e.confirmIrreversible(effect, question, nil)
+}
+
 // confirm shows a person the plan of a command, or what it deletes, and returns errDeclined unless the answer is yes.
 // It asks nothing with --yes, in a script, or if the callback returns no text. So it must never guard against a harm,
 // which the leader judges for all clients (confirmHarms).

@@ -88,7 +88,7 @@ var readinessStates = []struct {
 	{"snapshots are being copied", ". .. .. R R R", "has yet to get 2 of its snapshots",
 		func(f *facts) { f.Volumes[0].Replicas[0].Missed = 2 }},
 	{"a replica is missing", ". .. RR . . .", "vm1 has 2 of 3 replicas", func(f *facts) { f.Volumes[0].Wanted = 3 }},
-	{"vm1 has one replica", "R .. R. . w w", "node1 has the only good copy of vm1", func(f *facts) {
+	{"vm1 has one replica", "w .. R. . w w", "node1 has the only good copy of vm1", func(f *facts) {
 		f.Volumes[0].Wanted, f.Volumes[0].Replicas = 1, f.Volumes[0].Replicas[:1]
 	}},
 	{"vm1 is unavailable", ". .. RR R R R", "vm1 is unavailable",
@@ -185,7 +185,7 @@ func TestReadiness(t *testing.T) {
 				a.z.handOvers.Store(0)
 				output, ok := command.run(a)
 				got := "."
-				if strings.Contains(output, "use --accept ") {
+				if strings.Contains(output, "use --accept ") || strings.Contains(output, api.AcceptHeader) {
 					got, ok = "w", true
 				} else if !ok {
 					got = "R"

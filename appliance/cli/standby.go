@@ -211,8 +211,8 @@ func (standbyDeleteCmd) examples() []example {
 }
 
 func (cmd standbyDeleteCmd) Run(e *env) error {
-	if err := e.confirmIrreversible("deleting a recovery point destroys the data that only it has",
-		"Delete "+cmd.Point+"?", nil); err != nil {
+	if err := e.confirmReduction("deleting a recovery point destroys the data that only it has",
+		"Delete "+cmd.Point+"?"); err != nil {
 		return err
 	}
 	return e.call(func(c *api.Client) error {

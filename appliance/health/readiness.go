@@ -120,12 +120,28 @@ type Obstacle struct {
 	Text    string   // the finding, as a clause without a full stop
 	Cause   string   // for AddressLost: the part of Text that says what differs
 	Todo    string   // what helps; it may be empty
+	// IsAcceptable says that an admin may accept it as the harm cuts-host. What runs unattended never does.
+	IsAcceptable bool
 }
 
 // Verdict is the result of Readiness: the obstacles that forbid an operation, and those that only need a warning.
 type Verdict struct {
 	Refusals []Obstacle // why it must not be done now, the most fundamental reason first; empty: it may be done
 	Cautions []Obstacle // what is good to know, but does not forbid it
+}
+
+// ForAdmin returns the verdict for a call that asks for consent, in which the acceptable refusals are cautions.
+func (v Verdict) ForAdmin() Verdict {
+	out := Verdict{Cautions: v.Cautions}
+	for _, o := range v.Refusals {
+		if o.IsAcceptable {
+			out.Cautions = append(out.Cautions, o)
+		} else {
+			out.Refusals = append(out.Refusals, o)
+		}
+	}
+
+	return out
 }
 
 // Readiness says whether a node may fail, restart or hand over now. For Fail, TryHandOver and HandOver the node is the
@@ -177,7 +193,12 @@ func (f Facts) obstacles(node ids.Node, p Purpose) []Obstacle {
 		all = slices.DeleteFunc(all, func(o Obstacle) bool { return o.Kind == NoVote && o.Node == n.Name })
 	}
 	for _, n := range going {
-		all = append(all, f.stopsWithout(n, p == Maintain)...)
+		stops := f.stopsWithout(n, p == Maintain)
+		if p == Maintain {
+			stops = f.stopsForHosts(stops)
+		}
+
+		all = append(all, stops...)
 		all = append(all, f.LockRisks(n)...)
 		all = append(all, f.PathObstacles(p.stepOf(n))...)
 		all = append(all, f.MissingKeys(n)...)

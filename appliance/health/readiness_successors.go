@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/whatif"
 )
@@ -46,10 +47,54 @@ func (f Facts) stopsIn(now whatif.Cluster, n Node) []Obstacle {
 	if len(stops) == 0 {
 		return nil
 	}
-	return []Obstacle{{Kind: OnlyCopy, Node: n.Name, Volumes: stops,
-		Text: fmt.Sprintf("%s has the only good copy of %s, whose hosts would wait", n.Name, humanize.Names(stops)),
+	return []Obstacle{onlyCopyOn(n.Name, stops)}
+}
+
+func onlyCopyOn(node string, volumes []string) Obstacle {
+	return Obstacle{Kind: OnlyCopy, Node: node, Volumes: volumes,
+		Text: fmt.Sprintf("%s has the only good copy of %s, whose hosts would wait", node, humanize.Names(volumes)),
 		Todo: "pmsapp cluster wait ends when the other copies are in sync; a volume with one replica needs another: " +
-			"pmsapp volume replica add " + humanize.Word(stops[0])}}
+			"pmsapp volume replica add " + humanize.Word(volumes[0])}
+}
+
+// stopsForHosts narrows the result of stopsIn to the volumes that some host may use. Those that are meant to have one
+// replica get an obstacle of their own, which is acceptable, because waiting would not end it.
+func (f Facts) stopsForHosts(stops []Obstacle) (all []Obstacle) {
+	if len(stops) == 0 || stops[0].Kind != OnlyCopy {
+		return stops
+	}
+
+	var degraded, single []string
+	for _, name := range stops[0].Volumes {
+		switch v := f.volumeNamed(name); {
+		case !f.hasAccess(v):
+		case v.Wanted <= 1 && len(v.Replicas) == 1:
+			single = append(single, name)
+		default:
+			degraded = append(degraded, name)
+		}
+	}
+
+	if len(degraded) > 0 {
+		all = append(all, onlyCopyOn(stops[0].Node, degraded))
+	}
+	if len(single) > 0 {
+		o := onlyCopyOn(stops[0].Node, single)
+		o.IsAcceptable = true
+		o.Todo = "to avoid that, add a replica: pmsapp volume replica add " + humanize.Word(single[0])
+		all = append(all, o)
+	}
+
+	return all
+}
+
+// hasAccess tells whether any host may use a volume, or one of its snapshots.
+func (f Facts) hasAccess(v Volume) bool {
+	st := f.State
+	_, isExported := st.Exports[v.ID]
+
+	return isExported || len(st.Maps[v.ID]) > 0 || len(st.Shares[v.ID].Rules) > 0 ||
+		slices.ContainsFunc(st.Snapshots[v.ID], func(x catalog.Snapshot) bool { return x.Export != nil })
 }
 
 // quorumLossWithout returns the obstacle that the cluster would lose its quorum without n. The parameter silent names

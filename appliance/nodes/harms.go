@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/nodes/drill"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
@@ -40,6 +41,8 @@ type plan struct {
 	steps []whatif.Step
 	// checksAddress says that the call never lets a node lead that lacks the virtual address, whatever is accepted.
 	checksAddress bool
+	// maintained is the node whose maintenance begins, or zero.
+	maintained ids.Node
 }
 
 func planOf(steps ...whatif.Step) plan { return plan{steps: steps} }
@@ -64,6 +67,13 @@ func (p plan) harms(f health.Facts) []api.Harm {
 	obstacles := f.PathObstacles(p.steps...)
 	if !p.checksAddress {
 		obstacles = append(obstacles, f.AddressObstacles(p.steps...)...)
+	}
+
+	if !p.maintained.IsZero() {
+		verdict := health.Readiness(f, p.maintained, health.Maintain)
+		if len(verdict.ForAdmin().Refusals) == 0 { // Otherwise the handler refuses, whatever is accepted.
+			obstacles = append(obstacles, verdict.Refusals...)
+		}
 	}
 
 	return HarmsOf(obstacles)
@@ -105,7 +115,7 @@ func (m *Manager) planOfTransfer(in api.Input[api.None, api.Transfer]) plan {
 
 func (m *Manager) planOfMaintenance(in api.Input[api.None, api.NewMaintenance]) plan {
 	return m.withNode(in.Name, func(n catalog.Node) plan {
-		return plan{steps: []whatif.Step{whatif.Stop(n.Name)}, checksAddress: true}
+		return plan{steps: []whatif.Step{whatif.Stop(n.Name)}, checksAddress: true, maintained: n.ID}
 	})
 }
 

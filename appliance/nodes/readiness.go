@@ -35,7 +35,7 @@ func (m *Manager) Readiness(ctx context.Context, w api.WhatIf) (api.Readiness, e
 	case purpose == health.Restart:
 		node = ids.Node{}
 	}
-	v := health.Readiness(m.cfg.Status.FreshFacts(ctx), node, purpose)
+	v := health.Readiness(m.cfg.Status.FreshFacts(ctx), node, purpose).ForAdmin()
 	return api.Readiness{Ready: len(v.Refusals) == 0, Refusals: showObstacles(v.Refusals),
 		Cautions: showObstacles(v.Cautions)}, nil
 }

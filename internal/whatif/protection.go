@@ -13,6 +13,8 @@ import (
 type Protection struct {
 	State *catalog.State
 	Facts Facts
+	// FoundAtNewNode is a repository whose new node has just opened it and found its last run, or zero.
+	FoundAtNewNode ids.ID
 }
 
 // Facts tells what the catalog does not know. Most comparisons need nothing of it, so it is asked only on demand.

@@ -80,7 +80,8 @@ func (c *comparison) compareRepositories() {
 
 func (c *comparison) compareRepository(was, is catalog.Repository) {
 	hasMoved := was.Address != is.Address
-	hasOtherWay := hasMoved || (was.Node != is.Node && isDirectory(is)) || was.Secrets != is.Secrets ||
+	mayBeOtherDirectory := was.Node != is.Node && isDirectory(is) && c.before.FoundAtNewNode != was.ID
+	hasOtherWay := hasMoved || mayBeOtherDirectory || was.Secrets != is.Secrets ||
 		was.Fingerprint != is.Fingerprint || c.hasOtherTrust(Repository, was.Name, was.CA, is.CA)
 
 	// Locks are there against an intruder, who could wait for an outage to name a server of their own.

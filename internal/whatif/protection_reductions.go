@@ -45,7 +45,7 @@ type loss struct {
 
 // Reductions returns the ways in which another state of the catalog protects less.
 func (p Protection) Reductions(after *catalog.State) []Reduction {
-	c := comparison{before: p, after: Protection{after, p.Facts}, losses: map[loss][]string{},
+	c := comparison{before: p, after: Protection{State: after, Facts: p.Facts}, losses: map[loss][]string{},
 		byCoverage: map[string][]loss{}}
 
 	c.compareVolumes()

@@ -88,7 +88,7 @@ func (o *office) protection() Protection {
 		}
 	}
 
-	return Protection{&o.State, o}
+	return Protection{State: &o.State, Facts: o}
 }
 
 // These are circumstances of an office.
@@ -351,7 +351,7 @@ func TestSuccessorTakesOverWhatItCan(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if left := (Protection{after, NoFacts{}}).BoundTo(successor, catalog.Node{}); len(left) != 4 {
+	if left := (Protection{State: after, Facts: NoFacts{}}).BoundTo(successor, catalog.Node{}); len(left) != 4 {
 		t.Errorf("expected the successor to have the repository, the UPS, the volume and the host, got %+v", left)
 	}
 

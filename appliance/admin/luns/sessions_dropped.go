@@ -18,7 +18,7 @@ func (b *Backend) ownDroppedSessions() (all []api.Session) {
 	for _, l := range b.Target.DroppedSessions() {
 		all = append(all, api.Session{Node: b.Name, Initiator: strings.ToLower(l.Initiator), Target: l.Target,
 			Remote: l.Remote.String(), RequiresCHAP: l.RequiresCHAP, MutualCHAP: l.IsMutual,
-			OutdatedSecret: b.Targets.HasOutdatedSecret(l)})
+			OutdatedSecret: b.Targets.HasOutdatedSecret(l.Login), ExpiresIn: l.ExpiresIn.Seconds()})
 	}
 
 	return all

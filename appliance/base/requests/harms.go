@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
@@ -44,5 +45,15 @@ func (p Proposer) reductions(ctx context.Context, command catalog.Body,
 	before, after *catalog.State) []whatif.Reduction {
 	deletions := whatif.Deletions(before, before.BackupReductions(command))
 
-	return append(deletions, p.Protection(ctx, before).Reductions(after)...)
+	protection := p.Protection(ctx, before)
+	protection.FoundAtNewNode, _ = ctx.Value(foundAtNewNodeKey{}).(ids.ID)
+
+	return append(deletions, protection.Reductions(after)...)
+}
+
+type foundAtNewNodeKey struct{}
+
+// FoundAtNewNode returns the context for moving a repository to a node that has just found its last run.
+func FoundAtNewNode(ctx context.Context, repository ids.ID) context.Context {
+	return context.WithValue(ctx, foundAtNewNodeKey{}, repository)
 }

@@ -44,8 +44,9 @@ type Step struct {
 	needs   []path
 	// mayHaveData has the repositories that the plan adds before it creates a volume.
 	mayHaveData     []path
-	isNewRepository bool // it creates a repository, and does not add an existing one
-	awaitsInitiator bool // see planner.awaitsInitiator
+	isNewRepository bool   // it creates a repository, and does not add an existing one
+	awaitsInitiator bool   // see planner.awaitsInitiator
+	lunHolder       string // see planner.lunHolder
 }
 
 // id is the same for the steps of two plans that make the same call for one object.
@@ -79,8 +80,9 @@ type planner struct {
 	Plan
 	mistakes
 	file       File
-	added      []path            // the repositories that steps add
-	initiators map[string]object // the cluster's hosts, by the names of their initiators
+	added      []path               // the repositories that steps add
+	initiators map[string]object    // the cluster's hosts, by the names of their initiators
+	luns       map[[2]string]object // the cluster's mappings, by their hosts and LUN numbers
 	site       api.SiteDescription
 	readSecret ReadSecret
 	present    map[string]object // the cluster's objects, by the ids of their paths
@@ -128,9 +130,13 @@ func (f File) Compare(site api.SiteDescription, readSecret ReadSecret) (*Plan, e
 // learn indexes the objects of the cluster.
 func (p *planner) learn(present []object) {
 	p.present, p.initiators = map[string]object{}, map[string]object{}
+	p.luns = map[[2]string]object{}
 
 	for _, o := range present {
 		p.present[o.path.id()] = o
+		if o.name == "map" {
+			p.luns[[2]string{o.path[3], o.values["lun"]}] = o
+		}
 		for _, iqn := range entriesOf(o.values["iqns"]) {
 			p.initiators[iqn] = o
 		}
@@ -212,7 +218,7 @@ func (p *planner) index(objects []object) map[string]object {
 func (p *planner) plan(o, top object) {
 	present, exists := p.present[o.path.id()]
 	step := Step{Kind: o.name, Name: o.title(), Result: Unchanged, path: o.path, present: present.values,
-		awaitsInitiator: p.awaitsInitiator(o)}
+		awaitsInitiator: p.awaitsInitiator(o), lunHolder: p.lunHolder(o)}
 
 	step.Error = p.refusalOf(o, top)
 	if step.Error != nil {

@@ -67,9 +67,9 @@ func (p *Plan) Rehearse(ctx context.Context, c *api.Client) error {
 
 // judge gives a step its harms, or the reason why it is not judged. It returns the step's refusal, or nil.
 func (r *rehearsal) judge(ctx context.Context, s *Step) (*api.Error, error) {
-	if slices.ContainsFunc(s.needs, func(n path) bool { return r.created[n.id()] }) {
-		s.NotJudged = afterEarlierStep
-		return nil, nil
+	if s.lunHolder != "" {
+		return api.Errorf(api.ErrConflict.In("lun"), "choose another number", "LUN %s of host %s is volume %s",
+			s.values["lun"], s.path[3], s.lunHolder), nil
 	}
 
 	verdict, err := r.verdictOn(ctx, s, s.values)
@@ -82,6 +82,10 @@ func (r *rehearsal) judge(ctx context.Context, s *Step) (*api.Error, error) {
 	}
 
 	s.Harms = verdict.Harms
+	if slices.ContainsFunc(s.needs, func(n path) bool { return r.created[n.id()] }) {
+		return r.judgeAfterCreation(s, verdict), nil
+	}
+
 	isTouched := func(topic string) bool { return r.touched[topic] }
 
 	switch {
@@ -98,6 +102,24 @@ func (r *rehearsal) judge(ctx context.Context, s *Step) (*api.Error, error) {
 	}
 
 	return nil, nil
+}
+
+// judgeAfterCreation judges a step that needs an object which an earlier step creates. The leader does not find that
+// object, so only the harms of new access count, and the caller's role.
+func (r *rehearsal) judgeAfterCreation(s *Step, verdict api.Verdict) *api.Error {
+	if verdict.Refusal != nil && verdict.Refusal.Is(api.ErrRole) {
+		return verdict.Refusal
+	}
+
+	unaccepted := slices.DeleteFunc(slices.Clone(s.Harms), func(h api.Harm) bool {
+		return h.Kind != api.WidensAccess || slices.Contains(r.client.Accept, h.Kind)
+	})
+	if len(unaccepted) == 0 {
+		s.NotJudged = afterEarlierStep
+		return nil
+	}
+
+	return api.RefusalOf(unaccepted)
 }
 
 // isFinal tells whether a refusal holds whatever the earlier steps do.

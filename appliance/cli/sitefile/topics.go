@@ -133,3 +133,18 @@ func (p *planner) awaitsInitiator(o object) bool {
 
 	return false
 }
+
+// lunHolder returns the other volume that keeps the LUN number which a mapping asks for, or "". The leader cannot tell
+// that while the mapping's own volume does not exist.
+func (p *planner) lunHolder(o object) string {
+	if o.name != "map" {
+		return ""
+	}
+
+	holder, isHeld := p.luns[[2]string{o.path[3], o.values["lun"]}]
+	if !isHeld || holder.path[1] == o.path[1] || p.isRemoved(holder) {
+		return ""
+	}
+
+	return holder.path[1]
+}

@@ -1,7 +1,10 @@
 package shares
 
 import (
+	"net/netip"
+
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -9,6 +12,15 @@ import (
 func (s *Server) MountsInUse() []nfs.MountUse {
 	if d := s.frontEnd.Load(); d.nfs != nil {
 		return d.nfs.MountsInUse()
+	}
+
+	return nil
+}
+
+// ShutOut returns the users, by their clients, who would lose a share by a change of its top folder.
+func (s *Server) ShutOut(share ids.Volume, before, after nfs3.Attr) map[netip.Addr][]uint32 {
+	if d := s.frontEnd.Load(); d.nfs != nil {
+		return d.nfs.ShutOut(share, before, after)
 	}
 
 	return nil

@@ -47,6 +47,7 @@ func newSite() *site {
 
 func (s *site) facts() health.Facts {
 	s.State.Volumes[s.volume.ID] = s.volume
+	s.State.Exports = map[ids.Volume]catalog.Export{s.volume.ID: {Volume: s.volume.ID}}
 	s.State.Snapshots = map[ids.Volume][]catalog.Snapshot{s.volume.ID: {s.snapshot}}
 	return s.Facts
 }

@@ -51,7 +51,7 @@ func Show(f health.Facts, canSpareVote func(ids.Node) bool) *api.Maintenance {
 
 // shutdownBlocker returns the first reason why a node may not be shut down, or "".
 func shutdownBlocker(f health.Facts, n health.Node, isVoteSpare bool) string {
-	if why := health.Readiness(f, n.ID, health.Maintain).Refusals; len(why) > 0 {
+	if why := health.Readiness(f, n.ID, health.Maintain).ForAdmin().Refusals; len(why) > 0 {
 		return why[0].Text
 	}
 	for _, x := range f.LockFaults(n) {

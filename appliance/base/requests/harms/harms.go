@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -25,6 +26,8 @@ type Use struct {
 	Address   netip.Addr
 	// These say how its session has logged in (api.Session).
 	RequiresCHAP, IsMutual, HasOutdatedSecret bool
+	// ExpiresIn is how much longer the use counts, if its connection has ended. It is 0 while that is open.
+	ExpiresIn time.Duration
 }
 
 // Usage is what the leader knows about the use of all volumes.
@@ -114,13 +117,14 @@ func cutHosts(losses []loss, usage Usage) (all []api.Harm) {
 	uses := usage.byVolume()
 
 	var hosts, volumes []string
+	var waits []time.Duration
 	uncertain := map[string][]string{}
 
 	for _, l := range losses {
 		isHit := false
 		for _, u := range uses[l.volume] {
 			if u.Snapshot == l.snapshot && l.hits(u) {
-				hosts, isHit = append(hosts, u.Host), true
+				hosts, waits, isHit = append(hosts, u.Host), append(waits, u.ExpiresIn), true
 			}
 		}
 
@@ -134,6 +138,12 @@ func cutHosts(losses []loss, usage Usage) (all []api.Harm) {
 	if hosts, volumes = distinct(hosts), distinct(volumes); len(hosts) > 0 {
 		text := fmt.Sprintf("%s %s %s, and would be cut off: what runs there gets I/O errors", humanize.Names(hosts),
 			humanize.Plural(hosts, "uses", "use"), humanize.Names(volumes))
+		if slices.Min(waits) > 0 {
+			text = fmt.Sprintf("%s used %s until a moment ago, and would be cut off if only the connection was lost: "+
+				"if nothing runs there any more, repeat this in %d s", humanize.Names(hosts), humanize.Names(volumes),
+				slices.Max(waits)/time.Second+1)
+		}
+
 		all = append(all, api.Harm{Kind: api.CutsHost, Text: text, Hosts: hosts, Volumes: volumes})
 	}
 

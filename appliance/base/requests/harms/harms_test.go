@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -252,6 +253,23 @@ func TestChangeOfCHAPHarmsOnlySessionsThatDependOnIt(t *testing.T) {
 
 		if !strings.Contains(got, x.want) || (got == "") != (x.want == "") {
 			t.Errorf("%s: expected a harm with %q, got %q", name, x.want, got)
+		}
+	}
+}
+
+func TestRefusalForHostsThatHaveGoneReportsHowLongToWait(t *testing.T) {
+	gone := Use{Volume: mapped, Host: "pve1", Initiator: "iqn.pve1", Address: pve1.Addr(), ExpiresIn: time.Minute}
+	present := gone
+	present.ExpiresIn = 0
+
+	for want, uses := range map[string][]Use{"repeat this in 61 s": {gone}, "pve1 uses": {gone, present}} {
+		st := office().state()
+		got := Of(st, WithoutAccess(st, mapped), func() Usage {
+			return Usage{Uses: uses, Uncertainty: func(ids.Volume) string { return "" }}
+		})
+
+		if len(got) != 1 || !strings.Contains(got[0].Text, want) {
+			t.Errorf("expected a harm with %q, got %+v", want, got)
 		}
 	}
 }

@@ -12,6 +12,7 @@ func (b *Backend) Register(r *subject.Registry) {
 	b.registerStatus(r)
 	b.registerStatusVirtualAddress(r)
 	b.registerWarningAcknowledge(r)
+	b.registerWarningMute(r)
 	b.registerKeptBlocks(r)
 	b.registerWhatIf(r)
 	b.registerRPC(r)

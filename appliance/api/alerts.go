@@ -1,6 +1,9 @@
 package api
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"time"
+)
 
 // Alert is something that is wrong now, or that can do harm if something else fails.
 type Alert struct {
@@ -21,6 +24,8 @@ type Alert struct {
 	View     string    `json:"view,omitempty"`   // the view of the web interface in which it can be fixed
 	Remedy   *Remedy   `json:"remedy,omitempty"` // absent: no single call fixes it
 	Guidance *Guidance `json:"guidance,omitempty"`
+	// MutedUntil says until when an admin has put the alert aside, unless it gets worse.
+	MutedUntil time.Time `json:"muted_until,omitzero"`
 }
 
 // Guidance is what the web interface shows with an alert. It is for people, and may change with each release.
@@ -28,6 +33,8 @@ type Guidance struct {
 	Effect  string       `json:"effect,omitempty"`  // what the alert means for guests
 	Buttons []Button     `json:"buttons,omitempty"` // the next step first
 	Steps   []ManualStep `json:"steps,omitempty"`
+	// MayBeMuted says that an admin can put alerts of this kind aside.
+	MayBeMuted bool `json:"may_be_muted,omitempty"`
 }
 
 // Button is a button of the web interface. It has one of the fields Guide, View and Action.

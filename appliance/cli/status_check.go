@@ -6,11 +6,12 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
 )
 
 // alertFlags are the flags by which the exit status of a command says whether the cluster has warnings.
 type alertFlags struct {
-	Check  bool     `help:"Exit with status 1 if there is a warning."`
+	Check  bool     `help:"Exit with status 1 if there is a warning, except a muted one or a user's quota."`
 	Ignore []string `help:"Kinds of warnings that --check ignores, as --json shows them (alerts.kind)." placeholder:"KIND"`
 }
 
@@ -22,7 +23,7 @@ func (f alertFlags) verdict(s api.Status) error {
 	var kinds []string
 	n := 0
 	for _, a := range s.Alerts {
-		if slices.Contains(f.Ignore, a.Kind) {
+		if slices.Contains(f.Ignore, a.Kind) || !a.MutedUntil.IsZero() || a.Kind == string(warning.QuotaNear.Kind) {
 			continue
 		}
 		n++

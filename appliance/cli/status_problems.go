@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
@@ -29,7 +30,11 @@ func showWarnings(w io.Writer, s api.Status) {
 			fmt.Fprintln(w, p.Details)
 		}
 	}
-	for _, text := range s.Warnings {
+	for i, text := range s.Warnings {
+		if i < len(s.Alerts) && !s.Alerts[i].MutedUntil.IsZero() {
+			text += " (muted until " + s.Alerts[i].MutedUntil.Local().Format(time.DateTime) + ")"
+		}
+
 		fmt.Fprintf(w, "Warning: %s\n", text)
 	}
 }

@@ -11,6 +11,7 @@ import (
 // warningCmds are the commands about warnings.
 type warningCmds struct {
 	Acknowledge warningAcknowledgeCmd `cmd:"" help:"End a warning that lasts until an admin has seen it, and release the snapshots that it holds."`
+	Mute        warningMuteCmd        `cmd:"" help:"Put a known warning about one thing aside for some time, or until it gets worse."`
 }
 
 type warningAcknowledgeCmd struct {

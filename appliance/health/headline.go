@@ -40,11 +40,15 @@ type Headline struct {
 }
 
 // Judge evaluates the whole cluster, and returns the headline of its status. The parameter named all is the list of
-// current warnings; Judge sets the field Problem in each of them.
+// current warnings; Judge sets the field Problem in each of them, and marks those that are muted.
 func (f Facts) Judge(all []warning.Warning) Headline {
+	f.markMuted(all)
+
 	h := f.describeImpact(all)
 	h.Text, h.Problems = fitSentences(h.Text), f.problems(all)
-	if len(h.Problems) == 0 || h.Safety == Safe && h.Problems[0].Level == warning.Info {
+
+	hasNoLead := len(h.Problems) == 0 || h.Problems[0].Cause.Kind == warning.QuotaNear.Kind
+	if hasNoLead || (h.Safety == Safe && h.Problems[0].Level == warning.Info) {
 		unknown := f.unknownPools()
 		if unknown == nil || h.Safety != Safe {
 			return h
@@ -53,13 +57,8 @@ func (f Facts) Judge(all []warning.Warning) Headline {
 	}
 	first, impact := h.Problems[0], h.Text
 
-	stopsIO := func(w warning.Warning) bool { return w.Problem != first && f.urgencyOf(w) == urgencyStopped }
-	isStoppedByOther := h.Safety == Stopped && first.Cause.Kind == warning.UnusualRewrite.Kind &&
-		slices.ContainsFunc(all, stopsIO)
-
-	if isStoppedByOther { // The suspected attack comes first, although it stops nothing.
-		impact = firstFitting("Another problem: "+impact, impact)
-	}
+	isAttack := func(p *warning.Problem) bool { return p.Cause.Kind == warning.UnusualRewrite.Kind }
+	attack := slices.IndexFunc(h.Problems, isAttack)
 
 	switch calm := f.reassurance(h.Safety, first); {
 	case h.Safety == Stopped:
@@ -71,8 +70,11 @@ func (f Facts) Judge(all []warning.Warning) Headline {
 	}
 
 	first.Effect = h.Effect
-	if isStoppedByOther {
-		first.Effect = fitSentences(first.Cause.Effect(), impact)
+	if attack > 0 && h.Safety == Stopped { // What has stopped comes first, but must not hide a suspected attack.
+		const suspicion = "Ransomware is suspected, too."
+
+		h.Effect = firstFitting(impact+" "+suspicion, h.Effect)
+		impact = suspicion // A headline that has no room for both keeps this.
 	}
 
 	if h.Safety != Safe {

@@ -100,7 +100,13 @@ func TestSuspectedAttackLeadsWithAHarmlessStep(t *testing.T) {
 		}
 
 		h := attackedSite(name).judged(t, name)
-		if !strings.Contains(h.Text, "as by ransomware") || h.Problems[0].Command != "pmsapp volume show vm1" {
+
+		attack := h.Problems[0]
+		if strings.HasSuffix(name, "full") && attack.Cause.Kind == warning.PoolFull.Kind { // That has stopped writes.
+			attack = h.Problems[1]
+		}
+
+		if !strings.Contains(strings.ToLower(h.Text), "ransomware") || attack.Command != "pmsapp volume show vm1" {
 			t.Errorf("%s: expected the attack and a look at the volume, got %q and %q", name, h.Text, h.Todo)
 		}
 	}
@@ -117,7 +123,7 @@ func TestMissingQuorumLeadsDuringAnAttack(t *testing.T) {
 func TestFullPoolOfAnAttackedVolumeKeepsItsSnapshots(t *testing.T) {
 	h := attackedSite("full snapshot").judged(t, "a full pool")
 
-	if len(h.Problems) != 2 || !strings.Contains(h.Problems[1].Do, "a rollback frees space") ||
+	if len(h.Problems) != 2 || !strings.Contains(h.Problems[0].Do, "a rollback frees space") ||
 		!strings.Contains(h.Effect, "can write nothing new") {
 		t.Errorf("expected the attack with its effect, and a pool that a rollback frees, got %q and %+v", h.Effect,
 			h.Problems[len(h.Problems)-1])
@@ -127,8 +133,9 @@ func TestFullPoolOfAnAttackedVolumeKeepsItsSnapshots(t *testing.T) {
 func TestAttackIsNotBlamedForWhatAFullPoolStops(t *testing.T) {
 	h := attackedSite("full snapshot").judged(t, "a full pool")
 
-	if !strings.HasPrefix(h.Effect, "Another problem: ") || !strings.HasPrefix(h.Problems[0].Effect, "Ransomware") {
-		t.Errorf("expected each effect with its own cause, got %q and %q", h.Effect, h.Problems[0].Effect)
+	if !strings.HasPrefix(h.Effect, "Hosts can write nothing new") || !strings.Contains(h.Effect, "Ransomware") ||
+		h.Problems[1].Cause.Kind != warning.UnusualRewrite.Kind {
+		t.Errorf("expected what has stopped, and then the attack, got %q and %q", h.Effect, h.Problems[1].Text)
 	}
 }
 

@@ -17,22 +17,23 @@ import (
 type urgency uint8
 
 const (
-	urgencyInfo         urgency = iota // nothing is at risk
+	urgencyQuota        urgency = iota // a quota does its job, so that is never the headline
+	urgencyInfo                        // nothing is at risk
 	urgencyBuiltInRisk                 // a permanent risk of the cluster's design, which must not hide new faults
 	urgencyMaintenance                 // a node is in maintenance mode
 	fault                              // something has broken
 	urgencyCriticalKind                // the same, with a critical warning that may be outdated or concern no host
 	urgencyTakeOver                    // hosts wait for a few seconds while a node takes over
 	urgencyCritical                    // hosts will soon wait
+	urgencyAttack                      // ransomware may be destroying data
 	urgencyStopped                     // hosts wait, or their writes fail
-	urgencyAttack                      // ransomware may be destroying data, and can cause all of the above
 )
 
 func (u urgency) level() warning.Level {
 	switch u {
 	case urgencyInfo, urgencyMaintenance, urgencyTakeOver:
 		return warning.Info
-	case urgencyBuiltInRisk, fault, urgencyCriticalKind:
+	case urgencyQuota, urgencyBuiltInRisk, fault, urgencyCriticalKind:
 		return warning.Warn
 	}
 	return warning.Critical
@@ -72,6 +73,8 @@ func (f Facts) urgencyOf(w warning.Warning) urgency {
 		} else if !f.isAlmostFull(p) {
 			return fault
 		}
+	case warning.QuotaLevels:
+		return urgencyQuota
 	case warning.Voters:
 		return urgencyBuiltInRisk
 	case warning.Overdue:
@@ -97,7 +100,8 @@ type problemGroup struct {
 }
 
 // problems groups the current warnings and the risks (see Facts.risks) by their root cause, and returns one problem for
-// each group, the most urgent first. It also sets the field Problem in each warning of the parameter present.
+// each group, the most urgent first. Muted problems are left out. It also sets the field Problem in each warning of
+// the parameter present.
 func (f Facts) problems(present []warning.Warning) (out []*warning.Problem) {
 	isPresent := map[warning.ID]bool{}
 	for _, w := range present {
@@ -131,7 +135,9 @@ func (f Facts) problems(present []warning.Warning) (out []*warning.Problem) {
 	})
 	for _, g := range groups {
 		g.problem = f.describe(g)
-		out = append(out, &g.problem)
+		if !g.isMuted(isPresent) {
+			out = append(out, &g.problem)
+		}
 	}
 	for i, w := range present {
 		present[i].Problem = problemOf[w.ID]

@@ -273,6 +273,7 @@ var commandTable = map[string][]commandType{
 		commandOf[ReportConnector]("report-connector", ConnectorsSince),
 		commandOf[RemoveConnector]("remove-connector", ConnectorsSince),
 		commandOf[AddEvents]("add-events", firstVersion),
+		commandOf[SetMutes]("set-mutes", MutesSince),
 		commandOf[RaiseIncident]("raise-incident", IncidentsSince),
 		commandOf[AcknowledgeIncidents]("acknowledge-incidents", IncidentsSince),
 		commandOf[RecordReduction]("record-reduction", ReductionsSince),

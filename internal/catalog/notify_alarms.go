@@ -65,5 +65,6 @@ func (s *State) setAlarms(b SetAlarms) error {
 		return fmt.Errorf("%w alarms: at most %d are allowed", ErrLimit, MaxAlarms)
 	}
 	s.Alarms = next
+	s.endMutesOfWorse(b.Begin)
 	return s.addEvents(b.Events)
 }

@@ -104,6 +104,8 @@ type State struct {
 	Receivers map[string]Receiver `json:"Receivers,omitempty"` // receivers of notifications, by name
 	// Alarms has the alarms that have begun and not ended, by their keys.
 	Alarms map[string]Alarm `json:"Alarms,omitempty"`
+	// Mutes has the warnings that admins have put aside, by the keys of their alarms. It is never changed in place.
+	Mutes map[string]Mute `json:"Mutes,omitempty"`
 	// Incidents has at most one incident for each kind and volume. It is never changed in place.
 	Incidents []Incident `json:"Incidents,omitempty"`
 	// Reductions has the reductions of protection that wait for an acknowledgement.

@@ -422,4 +422,6 @@ const (
 	untimedContactSince = 29
 	// From DegradedCreationSince on, any volume may begin with missing replicas, and these count as provisioned.
 	DegradedCreationSince = 29
+	// MutesSince adds State.Mutes and SetMutes.
+	MutesSince = 29
 )

@@ -15,6 +15,7 @@ const (
 	BackupsReduced    Kind = "backups-reduced"
 	ProtectionReduced Kind = "protection-reduced"
 	ReductionsSeen    Kind = "reductions-acknowledged"
+	WarningMuted      Kind = "warning-muted"
 	SheetRead         Kind = "sheet-read"
 	RepositoryChanged Kind = "repository-changed"
 )
@@ -127,6 +128,18 @@ func backupRows() []Row {
 		Kind: ReductionsSeen, Level: Info,
 		Means: "An admin has acknowledged the warning `protection-reduced`.",
 		Text:  func(a Args) string { return a.By + " has acknowledged the reductions of protection" },
+	}, {
+		Kind: WarningMuted, Level: Warning,
+		WhyNoWarning: reportsAdminAction,
+		Means:        "An admin has muted a warning.",
+		Advice:       "If no admin did, suspect an intruder.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("%s has muted the warning %s until %s", a.By, a.Name,
+				a.Until.UTC().Format("2006-01-02 15:04 UTC")) + prefixed(": ", a.Why)
+		},
+		Guidance: func(Args) Guidance {
+			return Guidance{"", stopsNone + "The cause of the warning remains.", suspectIntruder, showAuditLog}
+		},
 	}, {
 		Kind: SheetRead, Level: Info,
 		Means: "Somebody has read a recovery sheet, which has the passphrase.",

@@ -83,7 +83,8 @@ const state = `
 	Guest: Config Disks Firewall ID Name Prefix BootTest ReportIndex Type FreezeFailures
 	FreezeFailures: Count Why
 	Incident: AcceptedBytes Acknowledged Bytes Count Kind Since Snapshot Time UsualBytes Volume
-	State: Incidents Reductions Repairs
+	State: Incidents Reductions Repairs Mutes
+	Mute: Severity Until
 	OpenReductions: Count Since Text
 	Corruption: Accepted Differing IsApproximate Unreadable
 	Volume: Corruption

@@ -11,7 +11,8 @@ import (
 func (w Warning) Alert() api.Alert {
 	row := w.Kind.Row()
 	a := api.Alert{Kind: string(w.Kind), Text: w.Text, Level: row.Level.String(), Severity: w.Severity, View: row.View,
-		Subject: w.Subject.forAPI(), Arguments: toJSON(w.Args), Guidance: w.guidance()}
+		Subject: w.Subject.forAPI(), Arguments: toJSON(w.Args), Guidance: w.guidance(),
+		MutedUntil: w.MutedUntil}
 	if len(w.Likewise) > 0 {
 		a.Likewise = &w.Likewise
 	}
@@ -34,7 +35,7 @@ func (s Subject) forAPI() api.Subject {
 
 func (w Warning) guidance() *api.Guidance {
 	d := w.Kind.definition()
-	out := &api.Guidance{Effect: w.Effect()}
+	out := &api.Guidance{Effect: w.Effect(), MayBeMuted: w.Kind.MayBeMuted()}
 
 	for _, b := range d.buttonsOf(w) {
 		if b.isShownWith(w) {

@@ -15,11 +15,12 @@ type similarityKey struct {
 	ID
 	severity int
 	args     string
+	isMuted  bool
 }
 
 func similarityKeyOf(w Warning) similarityKey {
 	w.Subject.Name = ""
-	return similarityKey{w.ID, w.Severity, fmt.Sprintf("%#v", w.Args)}
+	return similarityKey{w.ID, w.Severity, fmt.Sprintf("%#v", w.Args), !w.MutedUntil.IsZero()}
 }
 
 // Merge collapses warnings that differ only in their volume into a single warning, if there are more than maxUnmerged

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"time"
 )
 
 // Warning is something that is wrong now, or that can do harm if something else fails.
@@ -24,6 +25,10 @@ type Warning struct {
 	Problem *Problem
 	// Likewise names the other volumes whose identical warnings were merged into this one. Only Merge sets it.
 	Likewise []string
+	// MutedUntil is when the admin's mute of this warning ends, or zero. A warning that HasStoppedIO is never muted,
+	// whatever its kind. Only health.Facts.Judge sets these two.
+	MutedUntil   time.Time
+	HasStoppedIO bool
 
 	isForPeople bool // see ForPeople
 }

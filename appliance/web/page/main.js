@@ -167,7 +167,7 @@ function head(view, item) {
 
 /** pulse repeats the level of the headline in every view. */
 function pulse() {
-  const s = known.answers.get('/v1/status'), all = s?.problems ?? s?.alerts ?? []
+  const s = known.answers.get('/v1/status'), all = s?.problems ?? s?.alerts?.filter(a => !a.muted_until) ?? []
   const problems = all.filter(x => x.level !== 'info').length || all.length // notes count only if there is nothing worse
   if (!s?.safety) return ''
   const [level, sign] = known.trouble ? ['bad', 'cross'] : toneOf(s), p = firstProblem(s)

@@ -14,6 +14,7 @@ import { rebalanceButton } from './pool_rebalance.js'
 import { takeOverButton } from './repository_forms.js'
 import { nameOf, volumeHref } from './volume_owners.js'
 import { confirmPrimaryButton } from './standby_settings.js'
+import { muteButton } from './warning_mute.js'
 import * as rules from './rules.js'
 import { manualLink, sectionOfWarning, withLinks } from './manual_links.js'
 
@@ -120,7 +121,8 @@ export const nextStep = (p, s) => problemButtons(p, s).find(Boolean) ?? ''
 function problemDetails(p, s) {
   const all = p.alerts.flatMap(i => s.alerts?.[i] ?? [])
   return all.length > 0 && h('details', {}, h('summary', {}, all.length > 1 ? `Details (${all.length} warnings)` : 'Details'), p.details && h('div', {}, p.details),
-    all.map(a => h('div', {}, h('p', {}, sentence(a.text), explanationLink(a)), keyOf(a) !== keyOf(p.cause) && h('div', { class: 'row' }, remedy(a, s)))))
+    all.map(a => h('div', {}, h('p', {}, sentence(a.text), explanationLink(a)),
+      h('div', { class: 'row' }, keyOf(a) !== keyOf(p.cause) && remedy(a, s), !a.muted_until && muteButton(a)))))
 }
 
 /** @param {{kind: string}} a */
@@ -144,8 +146,11 @@ export function warnings(s) {
   const going = operationsInProgress(s).map(r => warningItem(r.address, 'running', r.title, may('POST /v1/nodes/{name}/replace') && linkButton('Show the progress', r.address)))
   const all = (s.problems ?? []).filter(p => p.cause.kind !== 'maintenance' || p.alerts.length) // operationsInProgress lists a maintenance that has no warning
     .map(p => warningItem(keyOf(p.cause), p.mending ? 'running' : p.level, [p.level === 'info' ? p.text : h('b', {}, p.text), ' ', withLinks(p.todo), explanationLink(p.cause)], problemButtons(p, s), problemDetails(p, s)))
-  if (!all.length && !going.length) return ''
-  return h('section', { class: 'warnings', 'data-key': 'warnings' }, h('h2', {}, all.length ? 'What needs attention' : 'In progress'), h('ul', {}, going, all))
+  const muted = (s.alerts ?? []).filter(a => a.muted_until).map(a => warningItem(`muted-${keyOf(a)}`, 'info',
+    [`Muted until ${new Date(a.muted_until ?? '').toLocaleString()}: `, sentence(a.text)], muteButton(a)))
+  if (!all.length && !going.length && !muted.length) return ''
+  const title = all.length ? 'What needs attention' : going.length ? 'In progress' : 'Muted warnings'
+  return h('section', { class: 'warnings', 'data-key': 'warnings' }, h('h2', {}, title), h('ul', {}, going, all, muted))
 }
 
 /** @type {(s: Status) => {title: string, address: string}[]} */

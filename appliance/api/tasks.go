@@ -35,6 +35,8 @@ type Task struct {
 	// Blocked says that the task cannot go on until somebody removes the obstacle in Why.
 	Blocked     bool `json:"blocked,omitempty"`
 	Cancellable bool `json:"cancellable,omitempty"` // DELETE /v1/tasks/ID can stop it
+	// AfterCancel says for people what a cancel of the task leaves.
+	AfterCancel string `json:"after_cancel,omitempty"`
 	// Emptying is the outcome of the latest step of a removal or a replacement, if it is known.
 	Emptying *Emptying `json:"emptying,omitempty"`
 }

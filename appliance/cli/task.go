@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -98,11 +99,14 @@ func (taskCancelCmd) examples() []example {
 }
 
 func (cmd taskCancelCmd) Run(e *env) error {
-	if err := e.call(func(c *api.Client) error { return c.CancelTask(e.ctx, cmd.ID) }); err != nil {
-		return err
-	}
+	return e.call(func(c *api.Client) error {
+		t, _ := c.Task(e.ctx, cmd.ID, api.TaskQuery{}) // CancelTask says what is wrong.
+		if err := c.CancelTask(e.ctx, cmd.ID); err != nil {
+			return err
+		}
 
-	return e.done("The task is cancelled. What it has done so far stays.")
+		return e.done("%s", strings.TrimSpace("The task is cancelled. "+t.AfterCancel))
+	})
 }
 
 func showTasks(w io.Writer, all []api.Task) {

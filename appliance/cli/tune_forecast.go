@@ -3,6 +3,8 @@ package cli
 import (
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,11 +20,22 @@ func (cmd tuneForecastCmd) Run(e *env, c *api.Client) error {
 	if err != nil {
 		return err
 	}
-	return e.show(f, func(w io.Writer) { printForecast(w, f) })
+	return e.show(f, func(w io.Writer) { printForecast(w, f, cmd.Profile != "") })
 }
 
-func printForecast(w io.Writer, f api.Forecast) {
-	fmt.Fprintf(w, "The longest I/O pause of %s hosts when the leader fails:\n\n", f.Profile)
+func printForecast(w io.Writer, f api.Forecast, isForProfile bool) {
+	hosts, pauses := pausesOfHosts(f)
+	hasTimers := len(f.Failures) > 0 && len(f.Failures[0].HostTimers) > 0
+
+	who := f.Profile + " hosts"
+	switch {
+	case len(hosts) > 0 && !isForProfile:
+		who = listSome(hosts)
+	case !hasTimers:
+		who = "the clients of the shares"
+	}
+
+	fmt.Fprintf(w, "The longest I/O pause of %s when the leader fails:\n\n", who)
 	row(w, "THE LEADER", "AT WORST", "OF THAT")
 	for _, x := range f.Failures {
 		var parts []string
@@ -36,7 +49,14 @@ func printForecast(w io.Writer, f api.Forecast) {
 		row(w, describeFailure(x.Kind), time, strings.Join(parts, ", "))
 	}
 	fmt.Fprintln(w)
-	if len(f.Failures) > 0 {
+	if len(hosts) > 1 {
+		row(w, "HOST", "AT WORST")
+		for _, name := range hosts {
+			row(w, name, inSeconds(pauses[name]))
+		}
+		fmt.Fprintln(w)
+	}
+	if hasTimers {
 		row(w, "A HOST'S OWN TIMER", "AFTER", "THEN")
 		for _, t := range f.Failures[0].HostTimers {
 			row(w, t.Name, inSeconds(t.Seconds), t.Then)
@@ -55,7 +75,7 @@ func printForecast(w io.Writer, f api.Forecast) {
 				x.First, where, x.Change)
 		}
 	}
-	if safe && len(f.Failures) > 0 {
+	if safe && hasTimers {
 		fmt.Fprintf(w, "No guest notices: %s would be the first to expire, and does not.\n", f.Failures[0].First)
 	}
 	for _, x := range f.Warnings {
@@ -64,6 +84,18 @@ func printForecast(w io.Writer, f api.Forecast) {
 	if len(f.Replaces) > 0 {
 		fmt.Fprintf(w, "This profile would replace these tuned values: %s\n", strings.Join(f.Replaces, " "))
 	}
+}
+
+// pausesOfHosts returns the names of the known hosts, and the longest pause of each in any failure.
+func pausesOfHosts(f api.Forecast) ([]string, map[string]float64) {
+	pauses := map[string]float64{}
+	for _, x := range f.Failures {
+		for name, seconds := range x.HostSeconds {
+			pauses[name] = max(pauses[name], seconds)
+		}
+	}
+
+	return slices.Sorted(maps.Keys(pauses)), pauses
 }
 
 // describeFailure describes the kind of a leader's failure, as the end of a sentence that begins with "the leader".

@@ -146,7 +146,6 @@ func TestFailoverNeedsARemedyUnlessAllHostsGoOn(t *testing.T) {
 		"cannot count on w":    mirrored("a b w").node("w", func(n *Node) { n.IsSilent = true }),
 		"join --witness":       mirrored("a b"),
 		"another storage node": sceneOf("a w x").volume("v", "a"),
-		"only good copy of v":  sceneOf("a b w").volume("v", "a"),
 		"h loses v":            mirrored("a b w").path(bySessions, "a", "a"),
 	} {
 		if got := s.facts().FailoverRemedy(); !strings.Contains(got, want) || (got == "") != (want == "") {

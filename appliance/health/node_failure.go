@@ -55,17 +55,31 @@ func ifAnyDies(deaths []whatif.FailureImpact, when, lost string) string {
 }
 
 // FailoverRemedy says what helps if hosts would wait for a failed leader until it is back. It returns "" if all of them
-// would go on at another node.
+// would go on at another node. Single volumes that stop do not count: see StopsWithLeader.
 func (f Facts) FailoverRemedy() string {
 	leader, _ := f.Node(f.Leader)
 	step := whatif.Stop(leader.Name)
 
 	all := slices.Concat(f.stopsIn(f.WhatIfCluster(), leader), f.PathObstacles(step), f.AddressObstacles(step))
+	all = slices.DeleteFunc(all, func(o Obstacle) bool { return o.Kind == OnlyCopy })
 	if len(all) == 0 {
 		return ""
 	}
 
 	return strings.TrimSuffix(all[0].Todo, ".") + " (" + all[0].Text + ")"
+}
+
+// StopsWithLeader says which volumes that hosts may use have their only good copy on the leader, and what helps.
+func (f Facts) StopsWithLeader() (lines []string) {
+	leader, _ := f.Node(f.Leader)
+
+	for _, o := range f.stopsForHosts(f.stopsIn(f.WhatIfCluster(), leader)) {
+		if o.Kind == OnlyCopy {
+			lines = append(lines, o.Text+" for that node; "+o.Todo)
+		}
+	}
+
+	return lines
 }
 
 // whyUnfitToLead says why hosts would lose their storage if the leadership moved from the current leader (the parameter

@@ -10,7 +10,7 @@ func TestRecoverFromRansomware(t *testing.T) {
 
 	walkRepair(t, []repairStep{
 		{(*site).suspectAttack, attack, "unusual-rewrite " + incidents, "Check in the guest whether its files"},
-		{func(s *site) { s.pool(0).Free, s.pool(1).Free = 0, 0 }, attack,
+		{func(s *site) { s.pool(0).Free, s.pool(1).Free = 0, 0 }, "The disks are full",
 			"unusual-rewrite pool-full pool-full " + incidents, "If the attack is real, a rollback frees space."},
 		{func(s *site) { s.pool(0).Free, s.pool(1).Free = 300<<30, 300<<30 }, attack, "unusual-rewrite " + incidents,
 			"Still open: " + attack},

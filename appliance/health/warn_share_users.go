@@ -58,6 +58,14 @@ func (f Facts) inWordsOfItsUsers(w warning.Warning) warning.Warning {
 	return w
 }
 
+// HasOnlySharesForPeople tells whether there are exported shares, and none of them may have guests.
+func (f Facts) HasOnlySharesForPeople() bool {
+	return len(f.State.Shares) > 0 && !slices.ContainsFunc(f.Volumes, func(v Volume) bool {
+		_, isExported := f.State.Shares[v.ID]
+		return isExported && !f.isForPeople(v)
+	})
+}
+
 // isForPeople tells whether a volume is a share with people's files. In doubt it is not, because advice that leaves out
 // the guests of a datastore can harm them. Root squash proves nothing: oVirt and libvirt write as users of their own.
 func (f Facts) isForPeople(v Volume) bool {

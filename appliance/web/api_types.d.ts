@@ -86,6 +86,7 @@ export interface Alert {
   kind: string
   level?: string
   likewise?: string[]
+  muted_until?: string
   remedy?: Remedy
   severity?: number
   subject?: Subject
@@ -708,6 +709,7 @@ export interface ExtendPool {
 export interface Failure {
   change?: string
   first: string
+  host_seconds?: Record<string, number>
   host_timers: Timer[]
   hosts?: string[]
   kind: string
@@ -876,6 +878,7 @@ export interface GuestState {
 export interface Guidance {
   buttons?: Button[]
   effect?: string
+  may_be_muted?: boolean
   steps?: ManualStep[]
 }
 
@@ -1287,6 +1290,18 @@ export interface MountAddress {
   path: string
   server: string
   source: string
+}
+
+export interface Mute {
+  end?: boolean
+  name?: string
+  node?: string
+  seconds?: number
+}
+
+export interface Muted {
+  subject: Subject
+  until?: string
 }
 
 export interface NFSService {
@@ -2460,6 +2475,7 @@ export interface Session {
   chap: boolean
   commands: number
   data_digest: boolean
+  expires_in_seconds?: number
   first_burst: number
   header_digest: boolean
   host?: string
@@ -3026,6 +3042,7 @@ export interface TakenBlocks {
 }
 
 export interface Task {
+  after_cancel?: string
   blocked?: boolean
   cancellable?: boolean
   done: number
@@ -3254,6 +3271,7 @@ export interface UserSession {
 }
 
 export interface UserUsage {
+  at_limit?: boolean
   limit?: number
   near?: boolean
   uid: number

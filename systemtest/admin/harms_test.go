@@ -34,6 +34,8 @@ var triedElsewhere = map[string]string{
 	"POST /v1/imports/{name}/finish widens-access":               "it is judged like the beginning of the import",
 	"POST /v1/imports widens-access":                             "it is judged like a new volume",
 	"POST /v1/shares/{name}/unlock cuts-host":                    "systemtest/daemons",
+	"POST /v1/shares/{name}/owner cuts-host":                     "TestPeopleSeeTheirQuotaAndAreNotShutOutUnasked",
+	"POST /v1/warnings/{kind}/mute reduces-protection":           "TestCarefulWorkOnBackupsIsAskedAtMostOnce",
 	"POST /v1/rules/second-factor widens-access":                 "package harms",
 	"DELETE /v1/users/{name}/second-factor widens-access":        "its guard only looks the user up",
 	"DELETE /v1/ups reduces-protection":                          "systemtest/overrides",

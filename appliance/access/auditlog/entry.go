@@ -76,6 +76,9 @@ func recordOf(kind string, e catalog.AuditEntry) api.AuditRecord {
 	if e.Count > 1 {
 		r.First = time.Unix(e.First, 0).UTC()
 	}
+	if r.Result == api.TaskCancelled { // The entry was worded when the task began, for its success.
+		r.Action = "began this, but it was cancelled: " + r.Action
+	}
 	return r
 }
 

@@ -68,5 +68,5 @@ func (t Task) ToAPI() api.Task {
 	return api.Task{ID: t.ID, Kind: string(t.Kind), Title: t.Title, State: string(t.State), Why: t.Why, Done: t.Done,
 		Total: t.Total, Seconds: t.Seconds, Volume: t.Volume, Node: t.Node, From: t.From, Pool: t.Pool,
 		Repository: t.Repository, Job: t.Job, Request: t.Request, Retrying: t.Retrying, Ended: t.Ended,
-		Blocked: t.Blocked, Cancellable: t.Stop != nil, Emptying: t.Emptying}
+		Blocked: t.Blocked, Cancellable: t.Stop != nil, AfterCancel: t.afterCancel(), Emptying: t.Emptying}
 }

@@ -17,6 +17,18 @@ type Site struct {
 	Timeouts config.Timeouts
 	Volumes  int    // how many volumes the next leader has to take over
 	Hosts    []Host // at least one
+	// HasNoGuests says that only people use the site, who wait without any timer. Hosts has a presumed one then.
+	HasNoGuests bool
+}
+
+// CommonProfile returns the name of the profile that all hosts have, or "" if they differ.
+func (s Site) CommonProfile() string {
+	name := s.Hosts[0].Profile.Name
+	if slices.ContainsFunc(s.Hosts, func(h Host) bool { return h.Profile.Name != name }) {
+		return ""
+	}
+
+	return name
 }
 
 // Outlook is what the hosts of a site notice of a failover that works.
@@ -29,6 +41,8 @@ type Outlook struct {
 	Change string
 	// Expiring names the known hosts whose timers expire.
 	Expiring []string
+	// Pauses has the longest pause of each known host, by its name.
+	Pauses map[string]time.Duration
 }
 
 // Forecast returns what the hosts notice if the leader fails, and another node takes over.
@@ -39,6 +53,8 @@ func Forecast(f whatif.Failure, site Site) (o Outlook) {
 
 	var least time.Duration
 
+	o.Pauses = map[string]time.Duration{}
+
 	for i, h := range site.Hosts {
 		model := h.model(site.Timeouts.Hold)
 		pause, first := timing.Pause(f, model), model.FirstTimer()
@@ -46,6 +62,14 @@ func Forecast(f whatif.Failure, site Site) (o Outlook) {
 
 		if pause.Time() > o.Longest.Time() {
 			o.Longest = pause
+		}
+
+		if site.HasNoGuests {
+			continue
+		}
+
+		if h.Name != "" {
+			o.Pauses[h.Name] = max(o.Pauses[h.Name], pause.Time())
 		}
 
 		if i == 0 || margin < least {

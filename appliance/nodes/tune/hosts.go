@@ -41,6 +41,8 @@ type Inventory struct {
 	// Profile is the kind of the hosts whose iSCSI names do not show it. With IsForAll it is that of all hosts.
 	Profile  Profile
 	IsForAll bool
+	// HasOnlySharesForPeople says that no guest is on a share.
+	HasOnlySharesForPeople bool
 }
 
 // Site returns the site with the hosts that the catalog admits, or that are connected.
@@ -92,9 +94,15 @@ func (v Inventory) Site() Site {
 
 	switch {
 	case len(site.Hosts) == 0:
+		site.HasNoGuests = v.HasOnlySharesForPeople && !v.IsForAll
 		addRule(catalog.LoginRule{})
-	case len(st.Shares) > 0: // The clients of NFS have no iSCSI timers.
-		site.Hosts = append(site.Hosts, Host{Profile: v.Profile})
+	case len(st.Shares) > 0 && !v.HasOnlySharesForPeople: // The clients of NFS have no iSCSI timers.
+		clients := Host{Profile: v.Profile}
+		if st.Tunables.Profile == "" && site.CommonProfile() != "" {
+			clients.Profile = site.Hosts[0].Profile
+		}
+
+		site.Hosts = append(site.Hosts, clients)
 	}
 
 	return site

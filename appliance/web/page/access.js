@@ -70,6 +70,7 @@ export function accessFields({ lun, mayNone }) {
       value: own.initiators.join('\n'),
       check: (list, v) => list.length || v.hosts?.length ? rules.initiators(list) : 'Name at least one host. To let everybody in, choose "Every host in the network".',
       hint: initiatorsHint },
+    { name: 'shared', type: 'note', label: sharingAdvice, when: v => some(v) && v.hosts?.length > 1 && !v.read_only },
     { name: 'known', type: 'note', label: 'One of these initiators belongs to a known host. Tick that host, so that its CHAP secret and addresses hold.',
       when: v => others(v).some(hostOf) },
     ...lun || !hosts.length ? [] : [{ name: 'own_target', label: 'Give it a target of its own', type: 'check', when: v => some(v) && !hasOwnRule(v),
@@ -175,7 +176,7 @@ export function scriptHosts(v) {
  */
 export const mayGet = (v, host) => !hostsOf(v).some(m => m.host === host) && !(v.lun && (v.belongs_to || !v.lun.initiators.length))
 
-export const sharingAdvice = 'Other hosts can use this volume, too. Share it between hosts only with a cluster file system, such as VMFS, or with LVM of one Proxmox cluster. Otherwise they corrupt its data.'
+export const sharingAdvice = 'Several hosts can then use this volume. Share it between hosts only with a cluster file system, such as VMFS, or with LVM of one Proxmox cluster. Otherwise they corrupt its data.'
 
 /** @type {(v: import('../api_types.js').Volume, names: string[]) => void} */
 const addHosts = (v, names) => sure(`Add a host to ${v.name}`, sharingAdvice, {

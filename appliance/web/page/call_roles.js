@@ -114,6 +114,7 @@ export const adminCalls = [
   'POST /v1/volumes/*/take-kept-blocks',
   'POST /v1/volumes/*/withdraw',
   'POST /v1/warnings/*/acknowledge',
+  'POST /v1/warnings/*/mute',
 ]
 
 export const operatorReads = [

@@ -54,13 +54,15 @@ const adding = {
 /** @param {import('../api_types.js').Host} host */
 function changeLogin(host) {
   const isOff = f => !!host.chap_user && !f.chap_user
+  // An unchanged list is not sent, because it would undo what another admin has changed meanwhile.
+  const changedIQNs = f => f.iqns.join() === host.iqns.join() ? undefined : f.iqns
 
   sure(`Initiators and CHAP of ${host.name}`, ['The host keeps its volumes. An initiator that you leave out loses them at once, and another CHAP user ends all sessions.',
     'A new secret ends no session. Give it to the host at once, which needs it at its next login and after a failover.'], {
     key: `host-login-${host.name}`, button: 'Change host', fields: [initiatorsField(host.iqns), ...chapFields(host.chap_user, () => true)],
     send: f => ({ path: path('hosts', host.name, 'login'),
-      body: { iqns: f.iqns, ...f.chap_secret ? { chap_user: f.chap_user, chap_secret: f.chap_secret } : {}, ...isOff(f) ? { no_chap: true } : {} } }),
-    cli: f => `pmsapp host set ${shell(host.name)}${f.iqns.map(i => ` --iqn ${shell(i)}`).join('')}` +
+      body: { iqns: changedIQNs(f), ...f.chap_secret ? { chap_user: f.chap_user, chap_secret: f.chap_secret } : {}, ...isOff(f) ? { no_chap: true } : {} } }),
+    cli: f => `pmsapp host set ${shell(host.name)}${(changedIQNs(f) ?? []).map(i => ` --iqn ${shell(i)}`).join('')}` +
       (f.chap_secret ? ` --chap-user ${shell(f.chap_user)}` : isOff(f) ? ' --no-chap' : ''),
   })
 }

@@ -47,7 +47,11 @@ function forecast() {
  * @param {import('../api_types.js').Forecast} f
  */
 function standstills(f) {
-  const hosts = profiles.find(([name]) => name === f.profile)?.[1] ?? f.profile
+  const pauseOf = (/** @type {string} */ host) => Math.max(...f.failures.map(x => x.host_seconds?.[host] ?? 0))
+  const known = Object.keys(f.failures[0]?.host_seconds ?? {}).map(host => `${host} (up to ${span(pauseOf(host))})`)
+  const kind = f.failures[0]?.host_timers?.length ? profiles.find(([name]) => name === f.profile)?.[1] ?? f.profile
+    : 'the clients of the shares'
+  const hosts = known.join(', ') || kind
   const longest = Math.max(...f.failures.map(x => x.seconds))
   const outcome = x => !x.change ? badge('good', 'keep running')
     : [badge('bad', 'can get errors'), ` This timeout expires${x.hosts && x.seconds >= 0 ? ` at ${x.hosts.join(', ')}` : ''}: ${x.first}. Remedy: ${x.change}.`]

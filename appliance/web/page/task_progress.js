@@ -47,7 +47,7 @@ const isFailing = t => t.state === 'failed' || t.retrying || t.blocked
 
 /** @param {Task} t */
 const cancelButton = t => !t.cancellable ? '' : asks({ text: `Cancel the ${t.title?.split(' ')[0]}`, key: `cancel-${t.id}`, title: `Cancel the ${t.title}`,
-  says: 'What the task has done so far stays.', change: { method: 'DELETE', path: path('tasks', t.id) }, cli: `pmsapp task cancel ${shell(t.id)}` })
+  says: t.after_cancel ?? 'The task stops.', change: { method: 'DELETE', path: path('tasks', t.id) }, cli: `pmsapp task cancel ${shell(t.id)}` })
 
 /** @param {Task} t */
 const nameOfTask = ({ title = '' }) => title.charAt(0).toUpperCase() + title.slice(1)

@@ -32,11 +32,11 @@ func quotasNear(f Facts) (out []warning.Warning) {
 			}
 
 			levels.Count++
-			if u.Used >= u.Limit {
+			if u.IsAtLimit() {
 				levels.Full++
 			}
 			if levels.Count <= maxNamedUsers {
-				level := warning.QuotaLevel{UID: u.UID, Percent: u.Percent(), Limit: u.Limit}
+				level := warning.QuotaLevel{UID: u.UID, Percent: u.Percent(), Limit: u.Limit, AtLimit: u.IsAtLimit()}
 				levels.First = append(levels.First, level)
 			}
 		}
@@ -56,6 +56,14 @@ func (f Facts) inWordsOfItsUsers(w warning.Warning) warning.Warning {
 	}
 
 	return w
+}
+
+// HasOnlySharesForPeople tells whether there are exported shares, and none of them may have guests.
+func (f Facts) HasOnlySharesForPeople() bool {
+	return len(f.State.Shares) > 0 && !slices.ContainsFunc(f.Volumes, func(v Volume) bool {
+		_, isExported := f.State.Shares[v.ID]
+		return isExported && !f.isForPeople(v)
+	})
 }
 
 // isForPeople tells whether a volume is a share with people's files. In doubt it is not, because advice that leaves out

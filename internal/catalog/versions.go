@@ -424,4 +424,8 @@ const (
 	RemainingBackupsSince = 29
 	// From untimedContactSince on, Invitation.AwaitsContact never runs out.
 	untimedContactSince = 29
+	// From DegradedCreationSince on, any volume may begin with missing replicas, and these count as provisioned.
+	DegradedCreationSince = 29
+	// MutesSince adds State.Mutes and SetMutes.
+	MutesSince = 29
 )

@@ -56,6 +56,31 @@ func (c Cluster) Capacity(w Volumes) (r VolumeSpace) {
 	return r
 }
 
+// ReplicasAtCreation returns with how many replicas a new volume would begin. They are fewer than it is to have if the
+// pools for the others are offline. The sizes of these pools are not known.
+func (c Cluster) ReplicasAtCreation(w Volumes) int {
+	listed, working := map[ids.Node]bool{}, map[ids.Node]bool{}
+
+	for _, n := range c.State.Nodes {
+		for _, p := range n.Pools {
+			if n.Draining || p.Draining || (w.Class != "" && c.State.ClassOf(p.ID) != w.Class) {
+				continue
+			}
+
+			listed[n.ID] = true
+			if slices.ContainsFunc(c.Pools, func(q Pool) bool { return q.ID == p.ID && !q.Failed }) {
+				working[n.ID] = true
+			}
+		}
+	}
+
+	if len(listed) < w.Replicas || len(working) == 0 {
+		return w.Replicas
+	}
+
+	return min(w.Replicas, len(working))
+}
+
 // checksumDivisor estimates the space for checksums as 1/256 of the data, which deliberately errs on the high side.
 const checksumDivisor = 256
 

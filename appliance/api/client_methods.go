@@ -1316,7 +1316,7 @@ func (c *Client) SetPaths(ctx context.Context, name string, paths string) (Host,
 	return send(ctx, c, SetPathsEndpoint, SetPaths{Paths: paths}, name)
 }
 
-// SetPoolBounds changes the size or the reserve of a pool in a directory.
+// SetPoolBounds changes the size or the reserve of a pool in a directory or on a thin volume.
 //
 // It calls POST /v1/pools/bounds.
 func (c *Client) SetPoolBounds(ctx context.Context, body SetPoolBounds) (Pool, error) {

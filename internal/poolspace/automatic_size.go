@@ -22,7 +22,9 @@ const (
 type Sample struct {
 	Own  int64 // what the pools that share it have
 	Free int64 // what is free in it, with the reserve
-	Size int64 // that of a file system, as df counts it; 0 for a thin pool
+	Size int64 // that of a btrfs, as df counts it; otherwise 0
+
+	MaybeFreed int64 // by how much an estimate has lowered Own since it was measured
 }
 
 func (s Sample) whole() int64 { return s.Own + s.Free }
@@ -88,9 +90,10 @@ func (h *SizeHistory) notePeak(whole int64, elapsed time.Duration) {
 	*peak = max(*peak, whole)
 }
 
-// noteDeletion expects half of a deletion to come back below. That may take some seconds.
+// noteDeletion expects half of a deletion to come back below. That may take some seconds. Only a measured
+// deletion counts, because an estimate takes the files that others delete for the pool's.
 func (h *SizeHistory) noteDeletion(s Sample) {
-	if deleted := h.Last.Own - s.Own; deleted >= minDeletion {
+	if deleted := h.Last.Own + h.Last.MaybeFreed - s.Own - s.MaybeFreed; deleted >= minDeletion {
 		h.FallsFrom = h.Last.whole() - deleted/2
 	}
 	if s.whole() >= h.FallsFrom {

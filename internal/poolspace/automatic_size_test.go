@@ -208,3 +208,19 @@ func TestPoolsOnOneLayerAreFullTogether(t *testing.T) {
 		}
 	}
 }
+
+func TestEstimatedDeletionDoesNotLetTheSizeFallAgain(t *testing.T) {
+	var h SizeHistory
+	h.Observe(Sample{Own: 50 * testGiB, Free: 50 * testGiB}, testReserve, 0)
+	h.Observe(Sample{Own: 40 * testGiB, Free: 50 * testGiB}, testReserve, time.Second)
+
+	h.Observe(Sample{Own: 39 * testGiB, Free: 51 * testGiB, MaybeFreed: testGiB}, testReserve, time.Second)
+	if h.FallsFrom == 0 {
+		t.Error("expected the size to stand still after an estimated deletion, but it may fall")
+	}
+
+	h.Observe(Sample{Own: 39 * testGiB, Free: 51 * testGiB}, testReserve, time.Second)
+	if h.FallsFrom != 0 {
+		t.Error("expected the size to fall again once the deletion is measured, but it stands still")
+	}
+}

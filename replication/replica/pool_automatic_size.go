@@ -60,6 +60,7 @@ func sizeTogether(pools []*pool) {
 
 		own[p] = s.Own
 		all.Own += s.Own
+		all.MaybeFreed += s.MaybeFreed
 		all.Free, all.Size = min(all.Free, s.Free), s.Size
 		unreported += written
 	}

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -258,4 +260,17 @@ func TestDirectorySizesItselfOnlyAfterTheUpgrade(t *testing.T) {
 	h.restart()
 	sample()
 	h.awaitStored(func(stored int64) bool { return stored > 0 })
+}
+
+func TestOnlyTheSizeOfABtrfsIsSampled(t *testing.T) {
+	h := newBoundedHost(t, sizeOf(0))
+	h.restart()
+
+	var fileSystem unix.Statfs_t
+	noErr(t, unix.Statfs(h.pools[0], &fileSystem))
+
+	s, _, isKnown := h.node.poolList()[0].sample()
+	if isBtrfs := uint32(fileSystem.Type) == unix.BTRFS_SUPER_MAGIC; !isKnown || (s.Size > 0) != isBtrfs {
+		t.Errorf("expected a sample that has a size only on btrfs (%t), got %+v", isBtrfs, s)
+	}
 }

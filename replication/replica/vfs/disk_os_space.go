@@ -121,11 +121,20 @@ func (d OSDisk) Sample(size int64) (s poolspace.Sample, err error) {
 		return s, fs.ErrInvalid
 	}
 
-	if s.Size, s.Free, err = fileSystemUsage(d.root.path); err == nil {
-		s.Own, _ = d.root.recentMeasurement(size, s.Free).estimate(s.Free)
+	if s.Size, s.Free, err = fileSystemUsage(d.root.path); err != nil {
+		return s, err
 	}
 
-	return s, err
+	// Elsewhere the size changes with others' files: with those in ext4's reserved blocks, or in other ZFS datasets.
+	if d.fsType(d.root.path) != unix.BTRFS_SUPER_MAGIC {
+		s.Size = 0
+	}
+
+	measured := d.root.recentMeasurement(size, s.Free)
+	s.Own, _ = measured.estimate(s.Free)
+	s.MaybeFreed = measured.bytes - s.Own
+
+	return s, nil
 }
 
 // recentMeasurement renews a stale measurement, but does not wait for a disk that hangs, or for very many files.

@@ -29,6 +29,22 @@ type Sample struct {
 
 func (s Sample) whole() int64 { return s.Own + s.Free }
 
+// firstWhole returns the sum with which a history begins. The sample may fall into a flood of other files, so the pool
+// is full at once only if it has stopped at its reserve.
+func (s Sample) firstWhole(reserve int64) int64 {
+	switch {
+	case s.Free <= reserve/2: // Only others go so far into the reserve.
+		return s.Own + reserve + max(s.Own/8, floodAllowance)
+	case s.Free <= reserve+boundMargin(reserve):
+		return s.whole()
+	default:
+		return max(s.whole(), s.Own+reserve+ampleFree(s.Own))
+	}
+}
+
+// ampleFree returns a free space with which a pool that has own bytes is a little outside its host reserve.
+func ampleFree(own int64) int64 { return own / 16 }
+
 // SizeHistory is what a pool remembers of its samples. The zero value has seen none. Pools store it as it is, so a
 // change of its fields is a new format.
 type SizeHistory struct {
@@ -44,8 +60,8 @@ type SizeHistory struct {
 // Observe adds a sample. The parameter elapsed is the running time since the last one, and at most an hour.
 func (h *SizeHistory) Observe(s Sample, reserve int64, elapsed time.Duration) {
 	whole := s.whole()
-	if h.Whole == 0 && s.Free < reserve/2 { // Only others go so far into the reserve, and they may leave again.
-		whole = s.Own + reserve + max(s.Own/8, floodAllowance)
+	if h.Whole == 0 {
+		whole = s.firstWhole(reserve)
 	}
 
 	lost := h.Shrinkage(s, reserve)

@@ -224,3 +224,17 @@ func TestEstimatedDeletionDoesNotLetTheSizeFallAgain(t *testing.T) {
 		t.Error("expected the size to fall again once the deletion is measured, but it stands still")
 	}
 }
+
+func TestFirstSampleNearTheReserveCostsNoSnapshotUntilThePoolGrows(t *testing.T) {
+	d := newSharedDisk()
+	d.SizeHistory, d.others = SizeHistory{}, 28*testGiB
+	d.run(testDay, nil)
+	if d.deleted > 0 {
+		t.Errorf("expected no deletion, got %d", d.deleted)
+	}
+
+	d.run(12*time.Hour, d.overwrite)
+	if d.refused > 0 {
+		t.Errorf("expected snapshots to make space for guests, got %d refusals", d.refused)
+	}
+}

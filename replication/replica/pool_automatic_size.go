@@ -14,7 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 )
 
-// This file gives each pool with bounds its automatic size, and stores it (docs/adr/layers.md).
+// This file gives each pool that shares its space its automatic size, and stores it (docs/adr/layers.md).
 
 const (
 	fileAutomaticSize  = "automatic-size"
@@ -167,7 +167,7 @@ func (a *automaticSize) record() sizeRecord {
 // history.
 func (p *pool) sizesItself() bool {
 	if p.isDirectory() {
-		return p.bounds().IsSet()
+		return p.bounds().Reserve > 0
 	}
 
 	return p.ownBounds.Load() != nil

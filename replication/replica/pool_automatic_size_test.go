@@ -274,3 +274,25 @@ func TestOnlyTheSizeOfABtrfsIsSampled(t *testing.T) {
 		t.Errorf("expected a sample that has a size only on btrfs (%t), got %+v", isBtrfs, s)
 	}
 }
+
+func TestDirectoryWithoutAReserveGetsNoAutomaticSize(t *testing.T) {
+	h := newBoundedHost(t, sizeOf(32<<20))
+	h.restart()
+	noErr(t, h.node.SetPoolBounds(h.ids[0], nil, new(int64)))
+	h.node.LimitPools(map[ids.Pool]poolspace.Below{h.ids[0]: {}})
+
+	if got := h.node.Pools()[0].Bounds; got.Automatic != 0 || got.Size != 32<<20 {
+		t.Errorf("expected only the admin's size, got %+v", got)
+	}
+}
+
+func TestReserveThatWouldCostSnapshotsIsRefused(t *testing.T) {
+	now := poolspace.Sample{Own: 400 << 30, Free: 30 << 30}
+
+	for reserve, want := range map[int64]error{15 << 30: ErrBounds, 8 << 30: nil} {
+		err := checkTighterBounds(now, poolspace.Bounds{}, poolspace.Bounds{Reserve: reserve})
+		if !errors.Is(err, want) {
+			t.Errorf("a reserve of %d bytes: expected the error %v, got %v", reserve, want, err)
+		}
+	}
+}

@@ -224,9 +224,10 @@ func (p *pool) unboundedUsage() (disk int64, now poolspace.Sample, err error) {
 
 // checkTighterBounds refuses a smaller size or a larger reserve with which the pool would be full at once.
 func checkTighterBounds(now poolspace.Sample, was, b poolspace.Bounds) error {
-	if b.Reserve > was.Reserve && b.KeptFree() >= now.Free {
-		return fmt.Errorf("%w: only %s are free below it, so choose a smaller reserve", ErrBounds,
-			humanize.Bytes(now.Free))
+	left := now.Free - b.KeptFree()
+	if b.Reserve > was.Reserve && (left <= 0 || poolspace.InHostReserve(now.Own+left, left)) {
+		return fmt.Errorf("%w: only %s are free below it, so choose a smaller reserve that leaves it %d %% free",
+			ErrBounds, humanize.Bytes(now.Free), poolspace.HostReservePercent)
 	}
 
 	isSmaller := b.Size > 0 && (was.Size == 0 || b.Size < was.Size)

@@ -120,8 +120,12 @@ func (h *SizeHistory) noteDeletion(s Sample) {
 }
 
 // SizeOf returns the size of a pool that has own bytes, and is one of so many pools in the last sample. It is positive.
+// The pool is almost full only if it would be so with all of the rest, so that a new pool costs it no snapshot.
 func (h *SizeHistory) SizeOf(own, reserve, pools int64) int64 {
-	return max(own+(h.Whole-reserve-h.Last.Own)/pools, 1)
+	rest := h.Whole - reserve - h.Last.Own
+	share := max(rest/pools, min(rest, ampleFree(own)))
+
+	return max(own+share, 1)
 }
 
 // Within reduces the size and the free space of a pool that has own bytes to what a bound on its size leaves. The bound

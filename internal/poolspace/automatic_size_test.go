@@ -238,3 +238,16 @@ func TestFirstSampleNearTheReserveCostsNoSnapshotUntilThePoolGrows(t *testing.T)
 		t.Errorf("expected snapshots to make space for guests, got %d refusals", d.refused)
 	}
 }
+
+func TestSecondPoolMakesNoPoolAlmostFull(t *testing.T) {
+	for free, want := range map[int64]bool{8 * testGiB: false, 4 * testGiB: true} {
+		var h SizeHistory
+		own := 100*testGiB - free
+		h.Observe(Sample{Free: 100*testGiB + testReserve}, testReserve, 0)
+		h.Observe(Sample{Own: own, Free: free + testReserve}, testReserve, time.Minute)
+
+		if size := h.SizeOf(own, testReserve, 2); InHostReserve(size, size-own) != want {
+			t.Errorf("with %d free bytes: expected an almost full pool (%t), got the size %d", free, want, size)
+		}
+	}
+}

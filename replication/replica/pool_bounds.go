@@ -203,7 +203,9 @@ func (p *pool) changeBounds(size, reserve *int64) error {
 	kept := p.keptFree()
 	p.hasUnstoredBounds = false
 	p.ownBounds.Store(&b)
-	p.automatic.shift((kept - p.keptFree()) / (p.siblings.Load() + 1))
+	if p.siblings.Load() == 0 { // Only the next sample tells the share of one of several pools.
+		p.automatic.shift(kept - p.keptFree())
+	}
 	p.applyLimits()
 
 	return nil

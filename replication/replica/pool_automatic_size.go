@@ -170,7 +170,10 @@ func (p *pool) sizesItself() bool {
 		return p.bounds().Reserve > 0
 	}
 
-	return p.ownBounds.Load() != nil
+	below := p.layers.Load()
+	hasLeftThinPool := below != nil && below.ThinPool == ""
+
+	return p.ownBounds.Load() != nil && !hasLeftThinPool
 }
 
 // automaticSizeInForce returns 0 for a pool that has none.

@@ -296,3 +296,39 @@ func TestReserveThatWouldCostSnapshotsIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestLargeThinVolumeWithoutBoundsHasAWarning(t *testing.T) {
+	h := newThinHost(t, 1)
+	h.isTooOld.Store(true)
+	h.restart()
+	h.isTooOld.Store(false)
+	h.restart()
+	if got := h.report().Warning; got != thinPoolWarning {
+		t.Errorf("expected the advice to set a reserve, got %q", got)
+	}
+
+	noErr(t, h.node.SetPoolBounds(h.ids[0], nil, new(int64(thinReserve))))
+	if got := h.report().Warning; got != "" {
+		t.Errorf("expected no warning with a reserve, got %q", got)
+	}
+
+	h = newThinHost(t, 1)
+	h.restart()
+	if got := h.report().Warning; got != "" {
+		t.Errorf("expected no warning for a new thin volume, got %q", got)
+	}
+}
+
+func TestFormerThinVolumeLosesItsAutomaticSize(t *testing.T) {
+	h := newThinHost(t, 1)
+	h.restart()
+	h.report()
+	noErr(t, h.node.SetPoolBounds(h.ids[0], new(int64(32<<20)), nil))
+
+	h.node.LimitPools(map[ids.Pool]poolspace.Below{h.ids[0]: {}})
+	noErr(t, h.node.SetPoolBounds(h.ids[0], new(int64), nil))
+
+	if got := h.node.poolList()[0].sizeBound(); got != 0 {
+		t.Errorf("expected no bound on the size, got %d bytes", got)
+	}
+}

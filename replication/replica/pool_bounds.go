@@ -24,6 +24,8 @@ const (
 
 	systemDiskWarning = "it shares its file system with the system or the node's state: a full pool leaves them " +
 		"without space; give it a reserve (pmsapp pool set), or mount a disk of its own"
+	thinPoolWarning = "it can fill its thin pool, which stops all other volumes there; give it a reserve " +
+		"(pmsapp pool set)"
 )
 
 // ErrBounds is returned for a size or a reserve that a pool cannot have.
@@ -163,7 +165,8 @@ func (p *pool) keptFree() int64 {
 func (n *Store) SetPoolBounds(id ids.Pool, size, reserve *int64) error {
 	for _, p := range n.poolList() {
 		isThin := p.below().ThinPool != "" && p.formats.maySizeItself()
-		if p.id == id && p.formats.mayStoreBounds() && (p.isDirectory() || isThin) {
+		wasThin := p.ownBounds.Load() != nil // It may have been copied to a disk with its size.
+		if p.id == id && p.formats.mayStoreBounds() && (p.isDirectory() || isThin || wasThin) {
 			return p.changeBounds(size, reserve)
 		}
 	}
@@ -259,6 +262,13 @@ func (p *pool) describeBounds(i *PoolInfo) {
 		}
 	case *vfs.BlockDisk:
 		size, free := d.FS.Usage()
+
+		// One that was made or enlarged during an upgrade has no bounds after a restart.
+		canFillThinPool := i.Bounds.OnThinVolume && below.Size > 0 && size > below.Size/10*9
+		if i.Warning == "" && canFillThinPool && p.ownBounds.Load() == nil && p.formats.maySizeItself() {
+			i.Warning = thinPoolWarning
+		}
+
 		_, free = below.Limit.Apply(size, free, time.Now())
 		if b.Size > 0 {
 			i.Bounds.Growable = max(free-i.Free, 0)

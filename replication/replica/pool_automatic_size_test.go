@@ -74,12 +74,13 @@ func (h *thinHost) restart() {
 // report passes the thin pool's state to the pools, and returns the description of the first. It sets no limit that
 // expires, so only the automatic size stops a write.
 func (h *thinHost) report() PoolInfo {
+	pools := h.node.Pools() // Only once, because a pool may be storing its records.
 	free, layers := thinPoolSize-h.others, map[ids.Pool]poolspace.Below{}
-	for _, p := range h.node.Pools() {
+	for _, p := range pools {
 		free -= p.Size - p.Free
 	}
 
-	for _, p := range h.node.Pools() {
+	for _, p := range pools {
 		layers[p.ID] = poolspace.Below{ThinPool: "pve/data", IsUnwatched: true}
 		if h.isReported {
 			layers[p.ID] = poolspace.Below{ThinPool: "pve/data", Size: thinPoolSize, Free: max(free, 0),

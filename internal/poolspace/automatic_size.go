@@ -22,10 +22,28 @@ const (
 type Sample struct {
 	Own  int64 // what the pools that share it have
 	Free int64 // what is free in it, with the reserve
-	Size int64 // that of a file system, as df counts it; 0 for a thin pool
+	Size int64 // that of a btrfs, as df counts it; otherwise 0
+
+	MaybeFreed int64 // by how much an estimate has lowered Own since it was measured
 }
 
 func (s Sample) whole() int64 { return s.Own + s.Free }
+
+// firstWhole returns the sum with which a history begins. The sample may fall into a flood of other files, so the pool
+// is full at once only if it has stopped at its reserve.
+func (s Sample) firstWhole(reserve int64) int64 {
+	switch {
+	case s.Free <= reserve/2: // Only others go so far into the reserve.
+		return s.Own + reserve + max(s.Own/8, floodAllowance)
+	case s.Free <= reserve+boundMargin(reserve):
+		return s.whole()
+	default:
+		return max(s.whole(), s.Own+reserve+ampleFree(s.Own))
+	}
+}
+
+// ampleFree returns a free space with which a pool that has own bytes is a little outside its host reserve.
+func ampleFree(own int64) int64 { return own / 16 }
 
 // SizeHistory is what a pool remembers of its samples. The zero value has seen none. Pools store it as it is, so a
 // change of its fields is a new format.
@@ -42,8 +60,8 @@ type SizeHistory struct {
 // Observe adds a sample. The parameter elapsed is the running time since the last one, and at most an hour.
 func (h *SizeHistory) Observe(s Sample, reserve int64, elapsed time.Duration) {
 	whole := s.whole()
-	if h.Whole == 0 && s.Free < reserve/2 { // Only others go so far into the reserve, and they may leave again.
-		whole = s.Own + reserve + max(s.Own/8, floodAllowance)
+	if h.Whole == 0 {
+		whole = s.firstWhole(reserve)
 	}
 
 	lost := h.Shrinkage(s, reserve)
@@ -88,9 +106,10 @@ func (h *SizeHistory) notePeak(whole int64, elapsed time.Duration) {
 	*peak = max(*peak, whole)
 }
 
-// noteDeletion expects half of a deletion to come back below. That may take some seconds.
+// noteDeletion expects half of a deletion to come back below. That may take some seconds. Only a measured
+// deletion counts, because an estimate takes the files that others delete for the pool's.
 func (h *SizeHistory) noteDeletion(s Sample) {
-	if deleted := h.Last.Own - s.Own; deleted >= minDeletion {
+	if deleted := h.Last.Own + h.Last.MaybeFreed - s.Own - s.MaybeFreed; deleted >= minDeletion {
 		h.FallsFrom = h.Last.whole() - deleted/2
 	}
 	if s.whole() >= h.FallsFrom {
@@ -101,8 +120,12 @@ func (h *SizeHistory) noteDeletion(s Sample) {
 }
 
 // SizeOf returns the size of a pool that has own bytes, and is one of so many pools in the last sample. It is positive.
+// The pool is almost full only if it would be so with all of the rest, so that a new pool costs it no snapshot.
 func (h *SizeHistory) SizeOf(own, reserve, pools int64) int64 {
-	return max(own+(h.Whole-reserve-h.Last.Own)/pools, 1)
+	rest := h.Whole - reserve - h.Last.Own
+	share := max(rest/pools, min(rest, ampleFree(own)))
+
+	return max(own+share, 1)
 }
 
 // Within reduces the size and the free space of a pool that has own bytes to what a bound on its size leaves. The bound

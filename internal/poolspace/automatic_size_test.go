@@ -208,3 +208,46 @@ func TestPoolsOnOneLayerAreFullTogether(t *testing.T) {
 		}
 	}
 }
+
+func TestEstimatedDeletionDoesNotLetTheSizeFallAgain(t *testing.T) {
+	var h SizeHistory
+	h.Observe(Sample{Own: 50 * testGiB, Free: 50 * testGiB}, testReserve, 0)
+	h.Observe(Sample{Own: 40 * testGiB, Free: 50 * testGiB}, testReserve, time.Second)
+
+	h.Observe(Sample{Own: 39 * testGiB, Free: 51 * testGiB, MaybeFreed: testGiB}, testReserve, time.Second)
+	if h.FallsFrom == 0 {
+		t.Error("expected the size to stand still after an estimated deletion, but it may fall")
+	}
+
+	h.Observe(Sample{Own: 39 * testGiB, Free: 51 * testGiB}, testReserve, time.Second)
+	if h.FallsFrom != 0 {
+		t.Error("expected the size to fall again once the deletion is measured, but it stands still")
+	}
+}
+
+func TestFirstSampleNearTheReserveCostsNoSnapshotUntilThePoolGrows(t *testing.T) {
+	d := newSharedDisk()
+	d.SizeHistory, d.others = SizeHistory{}, 28*testGiB
+	d.run(testDay, nil)
+	if d.deleted > 0 {
+		t.Errorf("expected no deletion, got %d", d.deleted)
+	}
+
+	d.run(12*time.Hour, d.overwrite)
+	if d.refused > 0 {
+		t.Errorf("expected snapshots to make space for guests, got %d refusals", d.refused)
+	}
+}
+
+func TestSecondPoolMakesNoPoolAlmostFull(t *testing.T) {
+	for free, want := range map[int64]bool{8 * testGiB: false, 4 * testGiB: true} {
+		var h SizeHistory
+		own := 100*testGiB - free
+		h.Observe(Sample{Free: 100*testGiB + testReserve}, testReserve, 0)
+		h.Observe(Sample{Own: own, Free: free + testReserve}, testReserve, time.Minute)
+
+		if size := h.SizeOf(own, testReserve, 2); InHostReserve(size, size-own) != want {
+			t.Errorf("with %d free bytes: expected an almost full pool (%t), got the size %d", free, want, size)
+		}
+	}
+}

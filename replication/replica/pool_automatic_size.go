@@ -14,7 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 )
 
-// This file gives each pool with bounds its automatic size, and stores it (docs/adr/layers.md).
+// This file gives each pool that shares its space its automatic size, and stores it (docs/adr/layers.md).
 
 const (
 	fileAutomaticSize  = "automatic-size"
@@ -60,6 +60,7 @@ func sizeTogether(pools []*pool) {
 
 		own[p] = s.Own
 		all.Own += s.Own
+		all.MaybeFreed += s.MaybeFreed
 		all.Free, all.Size = min(all.Free, s.Free), s.Size
 		unreported += written
 	}
@@ -166,10 +167,13 @@ func (a *automaticSize) record() sizeRecord {
 // history.
 func (p *pool) sizesItself() bool {
 	if p.isDirectory() {
-		return p.bounds().IsSet()
+		return p.bounds().Reserve > 0
 	}
 
-	return p.ownBounds.Load() != nil
+	below := p.layers.Load()
+	hasLeftThinPool := below != nil && below.ThinPool == ""
+
+	return p.ownBounds.Load() != nil && !hasLeftThinPool
 }
 
 // automaticSizeInForce returns 0 for a pool that has none.

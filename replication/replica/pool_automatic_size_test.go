@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -72,12 +74,13 @@ func (h *thinHost) restart() {
 // report passes the thin pool's state to the pools, and returns the description of the first. It sets no limit that
 // expires, so only the automatic size stops a write.
 func (h *thinHost) report() PoolInfo {
+	pools := h.node.Pools() // Only once, because a pool may be storing its records.
 	free, layers := thinPoolSize-h.others, map[ids.Pool]poolspace.Below{}
-	for _, p := range h.node.Pools() {
+	for _, p := range pools {
 		free -= p.Size - p.Free
 	}
 
-	for _, p := range h.node.Pools() {
+	for _, p := range pools {
 		layers[p.ID] = poolspace.Below{ThinPool: "pve/data", IsUnwatched: true}
 		if h.isReported {
 			layers[p.ID] = poolspace.Below{ThinPool: "pve/data", Size: thinPoolSize, Free: max(free, 0),
@@ -258,4 +261,75 @@ func TestDirectorySizesItselfOnlyAfterTheUpgrade(t *testing.T) {
 	h.restart()
 	sample()
 	h.awaitStored(func(stored int64) bool { return stored > 0 })
+}
+
+func TestOnlyTheSizeOfABtrfsIsSampled(t *testing.T) {
+	h := newBoundedHost(t, sizeOf(0))
+	h.restart()
+
+	var fileSystem unix.Statfs_t
+	noErr(t, unix.Statfs(h.pools[0], &fileSystem))
+
+	s, _, isKnown := h.node.poolList()[0].sample()
+	if isBtrfs := uint32(fileSystem.Type) == unix.BTRFS_SUPER_MAGIC; !isKnown || (s.Size > 0) != isBtrfs {
+		t.Errorf("expected a sample that has a size only on btrfs (%t), got %+v", isBtrfs, s)
+	}
+}
+
+func TestDirectoryWithoutAReserveGetsNoAutomaticSize(t *testing.T) {
+	h := newBoundedHost(t, sizeOf(32<<20))
+	h.restart()
+	noErr(t, h.node.SetPoolBounds(h.ids[0], nil, new(int64)))
+	h.node.LimitPools(map[ids.Pool]poolspace.Below{h.ids[0]: {}})
+
+	if got := h.node.Pools()[0].Bounds; got.Automatic != 0 || got.Size != 32<<20 {
+		t.Errorf("expected only the admin's size, got %+v", got)
+	}
+}
+
+func TestReserveThatWouldCostSnapshotsIsRefused(t *testing.T) {
+	now := poolspace.Sample{Own: 400 << 30, Free: 30 << 30}
+
+	for reserve, want := range map[int64]error{15 << 30: ErrBounds, 8 << 30: nil} {
+		err := checkTighterBounds(now, poolspace.Bounds{}, poolspace.Bounds{Reserve: reserve})
+		if !errors.Is(err, want) {
+			t.Errorf("a reserve of %d bytes: expected the error %v, got %v", reserve, want, err)
+		}
+	}
+}
+
+func TestLargeThinVolumeWithoutBoundsHasAWarning(t *testing.T) {
+	h := newThinHost(t, 1)
+	h.isTooOld.Store(true)
+	h.restart()
+	h.isTooOld.Store(false)
+	h.restart()
+	if got := h.report().Warning; got != thinPoolWarning {
+		t.Errorf("expected the advice to set a reserve, got %q", got)
+	}
+
+	noErr(t, h.node.SetPoolBounds(h.ids[0], nil, new(int64(thinReserve))))
+	if got := h.report().Warning; got != "" {
+		t.Errorf("expected no warning with a reserve, got %q", got)
+	}
+
+	h = newThinHost(t, 1)
+	h.restart()
+	if got := h.report().Warning; got != "" {
+		t.Errorf("expected no warning for a new thin volume, got %q", got)
+	}
+}
+
+func TestFormerThinVolumeLosesItsAutomaticSize(t *testing.T) {
+	h := newThinHost(t, 1)
+	h.restart()
+	h.report()
+	noErr(t, h.node.SetPoolBounds(h.ids[0], new(int64(32<<20)), nil))
+
+	h.node.LimitPools(map[ids.Pool]poolspace.Below{h.ids[0]: {}})
+	noErr(t, h.node.SetPoolBounds(h.ids[0], new(int64), nil))
+
+	if got := h.node.poolList()[0].sizeBound(); got != 0 {
+		t.Errorf("expected no bound on the size, got %d bytes", got)
+	}
 }

@@ -51,6 +51,23 @@ func TestProbeNamesThePortsThatANodeCannotReachAndLeavesTheTokenValid(t *testing
 	}
 }
 
+func TestClusterReportsWhetherATokenIsForAWitnessAndLeavesItValid(t *testing.T) {
+	s := realSite(t)
+	all := s.form(t, 1)
+
+	for name, isWitness := range map[string]bool{"voter": true, "storage": false} {
+		token := tokenOf(t, all, isWitness)
+		if got := IsWitnessToken(t.Context(), token); got != isWitness {
+			t.Errorf("expected %v for the token of %s, got %v", isWitness, name, got)
+		}
+
+		_, err := s.join(t.Context(), t.TempDir(), name, token, isWitness)
+		if err != nil {
+			t.Errorf("expected the token of %s to be valid after the question, got %v", name, err)
+		}
+	}
+}
+
 func TestCandidateTestsThePortsOfEachNode(t *testing.T) {
 	s := realSite(t)
 	closed := nodePort{"tcp", s.address(0)}

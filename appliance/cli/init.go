@@ -16,8 +16,11 @@ import (
 )
 
 type initCmd struct {
+	poolFlag
+	Virtual string `help:"A free IPv4 address, which becomes the virtual address." type:"ip" placeholder:"ADDRESS"`
+
 	Restore string   `help:"A backup of a catalog (pmsapp catalog backup): form a new cluster from it. Its volumes wait for pmsapp volume force." placeholder:"FILE" type:"path"`
-	Link    []string `help:"An address of this machine on a direct cable to another node; repeat it for each cable. It is written to address.links in the configuration file." placeholder:"ADDRESS"`
+	Link    []string `help:"An address of this machine on a direct cable to another node; repeat it for each cable." placeholder:"ADDRESS"`
 	Encrypt bool     `help:"Encrypt the disks of this cluster, as pmsapp encryption on does."`
 	Sheet   string   `help:"A file with a recovery sheet: that of the catalog, for --restore, or the newest one for the disks, which encrypts them." type:"existingfile" placeholder:"FILE"`
 
@@ -28,7 +31,7 @@ type initCmd struct {
 
 func (initCmd) examples() []example {
 	return []example{
-		{line: "pmsapp init"},
+		{line: "pmsapp init --pool /dev/disk/by-id/DISK --virtual 192.168.1.10"},
 		{line: "pmsapp init --restore FILE"},
 	}
 }
@@ -46,7 +49,36 @@ func (cmd initCmd) Run(e *env) error {
 		return usageError{error: errors.New("--former-cluster-off needs --restore")}
 	}
 
+	if cmd.Pool != nil || cmd.Virtual != "" {
+		return cmd.beginByPlan(e)
+	}
+
 	return setup.WithLinks(e.Config, cmd.Link, func(c config.Config) error { return cmd.begin(e, c) })
+}
+
+// beginByPlan makes the first node as the set-up page does.
+func (cmd initCmd) beginByPlan(e *env) error {
+	if cmd.Restore != "" || cmd.Encrypt || cmd.Sheet != "" {
+		return usageError{error: errors.New("--pool and --virtual do not go with --restore, --encrypt or --sheet: " +
+			"leave them out, and use pmsapp pool add and pmsapp virtual-address set afterwards")}
+	}
+
+	p := setup.Plan{Pools: cmd.Pool, Links: cmd.Link, Snapshots: !cmd.NoSnapshots, Zone: localZone("/etc")}
+	if cmd.Virtual != "" {
+		p.Virtual = &cmd.Virtual
+	}
+
+	c, err := e.agreeOnPlan(&p)
+	if err != nil {
+		return err
+	}
+
+	made, err := setup.Apply(e.ctx, e.Config, p)
+	if err != nil {
+		return err
+	}
+
+	return cmd.show(e, c, made)
 }
 
 func (cmd initCmd) begin(e *env, c config.Config) error {
@@ -73,10 +105,16 @@ func (cmd initCmd) begin(e *env, c config.Config) error {
 	if err != nil {
 		return err
 	}
+
+	return cmd.show(e, c, made)
+}
+
+// show reports the first node.
+func (cmd initCmd) show(e *env, c config.Config, made bootstrap.Made) error {
 	e.arrangeLocalPools(c.Pools)
 
 	return e.show(made, func(w io.Writer) {
-		if len(keys) > 0 {
+		if made.Pending != nil {
 			fmt.Fprintln(w, "Until a second node has joined, each start of this machine needs the recovery sheet.")
 		}
 		if made.Backup != nil {
@@ -85,7 +123,7 @@ func (cmd initCmd) begin(e *env, c config.Config) error {
 		}
 		fmt.Fprintf(w, "%s is the first node of cluster %s.\n", c.Name, made.Cluster)
 		fmt.Fprintf(w, "The admin token is in %s.\n", made.TokenFile)
-		if schedule != nil {
+		if !cmd.NoSnapshots {
 			fmt.Fprintln(w, "The schedule hourly takes snapshots of all volumes: see pmsapp schedule list.")
 		}
 		printPoolHint(w, c.Pools, e.Config)

@@ -15,15 +15,17 @@ import (
 type joinCmd struct {
 	Token   string   `arg:"" optional:"" help:"What pmsapp node token printed on a node of the cluster; - reads it from standard input."`
 	File    string   `help:"The file that has the token." type:"existingfile" placeholder:"FILE"`
-	Witness bool     `help:"Be a witness: vote, and have no pools."`
-	Link    []string `help:"An address of this machine on a direct cable to another node; repeat it for each cable. It is written to address.links in the configuration file." placeholder:"ADDRESS"`
+	Witness bool     `help:"Be a witness. Without pools, the token decides."`
+	Link    []string `help:"An address of this machine on a direct cable to another node; repeat it for each cable." placeholder:"ADDRESS"`
+
+	poolFlag
 
 	Reinstalled bool `help:"This machine is the node of its name, and was reinstalled. It takes over that node's place, home address, cables, repositories and surviving pools."`
 }
 
 func (joinCmd) examples() []example {
 	return []example{
-		{line: "pmsapp join -"},
+		{line: "pmsapp join - --pool /srv/pool1"},
 		{line: "pmsapp join - --reinstalled"},
 		{line: "pmsapp join - --link 10.10.12.2"},
 	}
@@ -49,10 +51,18 @@ func (joinCmd) Help() string {
 }
 
 func (cmd joinCmd) Run(e *env) error {
+	if cmd.Witness && cmd.Pool != nil {
+		return usageError{error: errors.New("a witness has no pools: leave --pool or --witness out")}
+	}
+
 	token, err := cmd.token(e)
 	if err != nil {
 		return err
 	}
+	if cmd.Pool != nil {
+		return cmd.joinByPlan(e, token)
+	}
+
 	var made bootstrap.Made
 	var c config.Config
 	var blocked []cluster.BlockedPort
@@ -61,6 +71,8 @@ func (cmd joinCmd) Run(e *env) error {
 		if err := e.acceptPools(c.Pools); err != nil {
 			return err
 		}
+
+		cmd.Witness = cmd.Witness || (len(c.Pools) == 0 && cluster.IsWitnessToken(e.ctx, token))
 
 		how := cluster.JoinOptions{Token: token, Witness: cmd.Witness, Reinstalled: cmd.Reinstalled}
 		if blocked, err = cmd.probeNetwork(e, c, how); err != nil {
@@ -77,10 +89,6 @@ func (cmd joinCmd) Run(e *env) error {
 	}); err != nil {
 		return err
 	}
-	if made.Pending != nil && made.Pending.BindErr != nil {
-		fmt.Fprintf(e.Err, "Warning: for now a restart of this machine needs the recovery sheet (%s). Open TCP port "+
-			"7461 between all nodes.\n", escapeControls(made.Pending.BindErr.Error()))
-	}
 	if cmd.Reinstalled {
 		if err := setup.CompleteReinstalledConfig(e.ctx, e.Config, made); err != nil {
 			fmt.Fprintf(e.Err, "Warning: this machine has joined, so do not repeat the command. But compare [address] "+
@@ -89,6 +97,38 @@ func (cmd joinCmd) Run(e *env) error {
 	}
 
 	made.Blocked = blocked
+
+	return cmd.show(e, c, made)
+}
+
+// joinByPlan makes a storage node as the set-up page does.
+func (cmd joinCmd) joinByPlan(e *env, token string) error {
+	p := setup.Plan{Join: token, Pools: cmd.Pool, Links: cmd.Link, Reinstalled: cmd.Reinstalled}
+
+	c, err := e.agreeOnPlan(&p)
+	if err != nil {
+		return err
+	}
+
+	if _, err := cmd.probeNetwork(e, c, cluster.JoinOptions{Token: token}); err != nil {
+		return err
+	}
+
+	made, err := setup.Apply(e.ctx, e.Config, p)
+	if err != nil {
+		return err
+	}
+
+	return cmd.show(e, c, made)
+}
+
+// show reports the node that has joined.
+func (cmd joinCmd) show(e *env, c config.Config, made bootstrap.Made) error {
+	if made.Pending != nil && made.Pending.BindErr != nil {
+		fmt.Fprintf(e.Err, "Warning: for now a restart of this machine needs the recovery sheet (%s). Open TCP port "+
+			"7461 between all nodes.\n", escapeControls(made.Pending.BindErr.Error()))
+	}
+
 	if !cmd.Witness {
 		e.arrangeLocalPools(c.Pools)
 	}

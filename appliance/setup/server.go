@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -137,18 +138,50 @@ func (s *server) readPlan(w http.ResponseWriter, r *http.Request) (p Plan, c con
 	if err := d.Decode(&p); err != nil && !errors.Is(err, io.EOF) {
 		return p, c, nil, api.Errorf(api.ErrInvalid, "/usr/share/doc/pmsapp/REST.md has the bodies", "%v", err)
 	}
-	file, _, err := loadConfig(s.file)
-	if err != nil {
+	if err := s.makeStateDir(); err != nil {
 		return p, c, nil, err
 	}
-	if err := os.MkdirAll(file.State, 0o700); err != nil {
-		return p, c, nil, fmt.Errorf("making the state directory: %w", err)
-	}
-	c, found, err := checkPlan(r.Context(), p, file, s.host)
-	if err == nil && p.Join == "" { // an existing cluster uses its virtual address itself
-		found = append(s.checkVirtualIsFree(r.Context(), c), found...)
-	}
+	c, found, err := s.check(r.Context(), p)
 	return p, c, found, err
+}
+
+func (s *server) makeStateDir() error {
+	file, _, err := loadConfig(s.file)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(file.State, 0o700); err != nil {
+		return fmt.Errorf("making the state directory: %w", err)
+	}
+	return nil
+}
+
+// check returns the configuration that results from a plan, and the findings about it, errors first. It changes
+// nothing.
+func (s *server) check(ctx context.Context, p Plan) (config.Config, []check.Finding, error) {
+	file, _, err := loadConfig(s.file)
+	if err != nil {
+		return file, nil, err
+	}
+
+	if !fileExists("/", file.State) { // The plan is checked again when the directory has been made.
+		p.Accept = append(p.Accept, "state")
+	}
+
+	c, found, err := checkPlan(ctx, p, file, s.host)
+	if err == nil && p.Join == "" { // an existing cluster uses its virtual address itself
+		found = append(s.checkVirtualIsFree(ctx, c), found...)
+	}
+	return c, found, err
+}
+
+// Refusal returns the error for findings that prevent a set-up, or nil.
+func Refusal(found []check.Finding) error {
+	if len(found) == 0 || found[0].Severity != check.Error {
+		return nil
+	}
+
+	return api.Errorf(api.ErrConflict, found[0].Do, "%s: %s", found[0].About, found[0].Text)
 }
 
 // checkVirtualIsFree returns a finding if another machine uses the virtual address that a new cluster is to have. Hosts
@@ -192,9 +225,7 @@ func (s *server) exclusively(do http.HandlerFunc) http.HandlerFunc {
 // the machine that node.
 func (s *server) setUp(w http.ResponseWriter, r *http.Request) {
 	p, c, found, err := s.readPlan(w, r)
-	if err == nil && len(found) > 0 && found[0].Severity == check.Error {
-		err = api.Errorf(api.ErrConflict, found[0].Do, "%s: %s", found[0].About, found[0].Text)
-	}
+	err = cmp.Or(err, Refusal(found))
 	ctx := context.WithoutCancel(r.Context()) // the work goes on even if the caller disconnects
 	if err == nil {
 		ctx, err = api.WithAcceptance(ctx, r.Header.Get(api.AcceptHeader))

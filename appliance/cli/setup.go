@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"reflect"
 	"strings"
 	"time"
 
@@ -18,6 +19,13 @@ import (
 type setupCmd struct {
 	Issue   string `help:"A file that gets the claim code, too: one that the console shows above its login." type:"path" placeholder:"FILE"`
 	Service string `help:"Enable and start this systemd service at the end. By default pmsapp.service, if it is installed; none runs the node in this terminal instead." placeholder:"UNIT"`
+
+	clusterFlags
+	Agent bool `hidden:"" help:"Do the steps that pmsapp setup --nodes sends to this machine."`
+}
+
+func (setupCmd) examples() []example {
+	return []example{{line: "pmsapp setup --nodes pve1,pve2 --witness admin@nas --virtual 192.168.1.10"}}
 }
 
 const (
@@ -32,12 +40,19 @@ const (
 
 // Help implements kong.HelpProvider.
 func (setupCmd) Help() string {
-	return "To show the claim code on a machine's console without a login, run systemctl enable --now " +
-		"pmsapp-setup."
+	return "With --nodes, nothing changes until you agree to the plan. After any failure, repeat the command. Users " +
+		"other than root need sudo. --yes accepts no unknown host key."
 }
 
 // Run makes this machine a node, and starts the node: as a service or, if there is none, in this process.
 func (cmd setupCmd) Run(e *env) error {
+	switch {
+	case cmd.Agent:
+		return e.runSetupAgent()
+	case !reflect.ValueOf(cmd.clusterFlags).IsZero():
+		return cmd.setUpCluster(e)
+	}
+
 	unit := cmd.Service
 	switch unit {
 	case noService:

@@ -12,7 +12,10 @@
 //	hypervisor.go  what is different on a hypervisor: the read cache, and the command for Proxmox
 //	node_reinstalled.go what a machine that was reinstalled takes over into its configuration
 //	server.go      the calls
+//	without_page.go        the same planner, checks and steps for init, join and package clustersetup
 //	node_install.go        the steps from a plan to a node
+//
+// Package clustersetup sets up all machines of a cluster from one of them.
 //
 // The node itself is made by package bootstrap, as on the command line, but in a staging directory. Its
 // identity moves to the state directory as the last step. Until then the machine belongs to no cluster, and the user

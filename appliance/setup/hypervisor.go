@@ -24,6 +24,9 @@ func fileExists(root, file string) bool {
 	return err == nil
 }
 
+// IsProxmox reports whether this machine is a Proxmox host.
+func IsProxmox() bool { return fileExists("/", proxmoxProgram) }
+
 // readCache returns the read cache for a machine, in percent of its memory. On a hypervisor the memory is meant for the
 // guests, which have caches of their own. There the cache gets 1 GiB, rounded down to whole percent and clamped to 1 to
 // 3 percent. If the configuration file has a read_cache other than the default, that value is returned.

@@ -49,6 +49,7 @@ contents:
   - {src: plugin/proxmox/lib/PmsApp/Peers.pm, dst: /usr/share/perl5/PmsApp/Peers.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Prefix.pm, dst: /usr/share/perl5/PmsApp/Prefix.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Sessions.pm, dst: /usr/share/perl5/PmsApp/Sessions.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Setup.pm, dst: /usr/share/perl5/PmsApp/Setup.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Snapshots.pm, dst: /usr/share/perl5/PmsApp/Snapshots.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Source.pm, dst: /usr/share/perl5/PmsApp/Source.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Sparse.pm, dst: /usr/share/perl5/PmsApp/Sparse.pm, file_info: {mode: 0o644}}

@@ -66,10 +66,12 @@ func Tree(t testing.TB, name, of string, create func(at string)) string {
 // basePackages are the packages of a fresh Debian system.
 const basePackages = "systemd,systemd-sysv,dbus,adduser,iproute2,procps,perl,libjson-perl,libio-socket-ssl-perl"
 
-// Debian returns the root tree of a fresh Debian system.
-func Debian(t testing.TB) string {
-	return Tree(t, "packages", debian.Suite()+basePackages, func(at string) {
-		Run(t, "mmdebstrap", "--mode=root", "--variant=minbase", "--include="+basePackages,
+// Debian returns the root tree of a fresh Debian system, which also has the packages in the parameter more.
+func Debian(t testing.TB, more ...string) string {
+	packages := strings.Join(append([]string{basePackages}, more...), ",")
+
+	return Tree(t, "packages", debian.Suite()+packages, func(at string) {
+		Run(t, "mmdebstrap", "--mode=root", "--variant=minbase", "--include="+packages,
 			`--aptopt=Acquire::Languages "none"`, "--dpkgopt=force-unsafe-io", debian.Suite(), at)
 	})
 }

@@ -147,7 +147,7 @@ func (cmd backupRestoreCmd) restoreVolume(e *env, c *api.Client, n api.BackupNam
 	}
 	b := out.Backup
 	e.warnDamaged(b)
-	serial, next := " Its serial number is a new one.", "pmsapp lun export or pmsapp lun map gives it to hosts."
+	serial, next := " Its serial number is a new one.", "pmsapp lun map gives it to hosts."
 	if out.SameID {
 		serial = " Its serial number is the old one."
 	}

@@ -25,6 +25,7 @@ var unchangeable = map[string]string{
 	"the commands for replicas change it":   "volume:replicas volume:nodes share:replicas share:nodes",
 	"lun export and lun map change it": `
 		volume:initiator volume:host volume:address volume:own-target`,
+	"share export and share quota change it":               "share:client share:quota",
 	"user password changes it":                             "user:password-file",
 	"token set changes it by --add-host and --remove-host": "token:host",
 	"it says where the thing is, so another value is another thing": `

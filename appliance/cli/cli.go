@@ -50,10 +50,10 @@ func (versionFlag) BeforeReset(k *kong.Kong) error {
 type grammar struct {
 	globals
 
-	Serve serveCmd `cmd:"" help:"Run this node."`
+	Serve serveCmd `cmd:"" group:"For services:" help:"Run this node."`
 	Init  initCmd  `cmd:"" help:"Make this machine the first node of a new cluster."`
 	Join  joinCmd  `cmd:"" help:"Make this machine a node of the cluster that gave the token."`
-	Setup setupCmd `cmd:"" help:"Make this machine a node in the web interface, and run it."`
+	Setup setupCmd `cmd:"" help:"Set up a whole cluster by ssh, or this machine in a browser."`
 	Check checkCmd `cmd:"" help:"Check the configuration, this machine and the cluster for mistakes that would stop this node or lose data."`
 	Demo  demoCmd  `cmd:"" help:"Run a demo: start three nodes on this machine, and kill one."`
 
@@ -90,7 +90,7 @@ type grammar struct {
 	User    userCmds    `cmd:"" help:"People who may use the API, each with a role."`
 	Token   tokenCmds   `cmd:"" help:"Tokens with which programs may use the API. For machines that join: node token."`
 	Notify  notifyCmds  `cmd:"" help:"Notifications of events and warnings, by email, chat or webhook."`
-	CSI     csiCmds     `cmd:"" name:"csi" help:"The driver for Kubernetes."`
+	CSI     csiCmds     `cmd:"" group:"For services:" name:"csi" help:"The driver for Kubernetes."`
 
 	Heartbeat    heartbeatCmds      `cmd:"" help:"The heartbeat: calls to a monitoring service, which raises an alarm when they stop."`
 	Connector    connectorCmds      `cmd:"" help:"Connectors for vSphere, which start the guests after a power cut."`
@@ -98,7 +98,7 @@ type grammar struct {
 	AddressGroup addressGroupCmds   `cmd:"" help:"Address groups: the addresses of several hosts under one name."`
 	HomeAddress  homeAddressCmds    `cmd:"" alias:"floating-ip" help:"Home addresses: a floating IP for each node, by which a volume follows its host."`
 	Encryption   encryptionCmds     `cmd:"" help:"The encryption of the disks, and of the traffic between replicas."`
-	Unlock       unlockCmd          `cmd:"" help:"Unlock the encrypted disks of this machine with the recovery sheet."`
+	Unlock       unlockCmd          `cmd:"" group:"For repairs:" help:"Unlock the encrypted disks of this machine with the recovery sheet."`
 	Certificate  webCertificateCmds `cmd:"" help:"A TLS certificate of your own, for the web interface."`
 
 	VirtualAddress virtualAddressCmds `cmd:"" help:"The virtual address, which follows the leader."`
@@ -116,7 +116,7 @@ type grammar struct {
 		Backup  catalogBackupCmd  `cmd:"" help:"Save the catalog to a file, for pmsapp init --restore."`
 		Sheet   catalogSheetCmd   `cmd:"" help:"Print the recovery sheet whose key opens the secrets in the catalog's backups."`
 		Confirm catalogConfirmCmd `cmd:"" help:"Prove that you have that sheet."`
-		Compare catalogCompareCmd `cmd:"" help:"Check that all nodes have the same catalog, and show what differs."`
+		Compare catalogCompareCmd `cmd:"" group:"For repairs:" help:"Check that all nodes have the same catalog, and show what differs."`
 		Copies  catalogCopiesCmds `cmd:"" help:"Copies of the catalog's daily backups, outside the cluster."`
 	} `cmd:"" help:"The catalog: the cluster's configuration, with its nodes, volumes, hosts and shares."`
 	Cluster clusterCmds `cmd:"" help:"The whole cluster."`

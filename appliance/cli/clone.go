@@ -118,7 +118,7 @@ func printClone(w io.Writer, v api.Volume, n api.NewClone) {
 	} else if v.Share {
 		fmt.Fprintf(w, "pmsapp share export %s --client NETWORK lets clients mount it.\n", v.Name)
 	} else if v.LUN == nil && len(v.Maps) == 0 {
-		fmt.Fprintf(w, "pmsapp lun export %s --initiator IQN --address ADDRESS makes it a LUN of that host.\n", v.Name)
+		fmt.Fprintf(w, mapAdvice, v.Name)
 	}
 	showExports(w, v)
 	if v.Hint != "" {

@@ -11,10 +11,10 @@ import (
 type clusterCmds struct {
 	Shutdown    shutdownCmd     `cmd:"" help:"Close all volumes, then stop all nodes."`
 	Wait        clusterWaitCmd  `cmd:"" help:"Wait until all nodes are online, all replicas are in sync, and all moves, drains, removals and replacements have ended. Then one node may be restarted."`
-	Meet        clusterMeetCmd  `cmd:"" name:"rediscover" help:"Give this node the new addresses of others that it cannot find."`
-	GoAlone     goAloneCmd      `cmd:"" name:"force-quorum" help:"Force quorum: let this node continue without all others, which are dead."`
+	Meet        clusterMeetCmd  `cmd:"" group:"For repairs:" name:"rediscover" help:"Give this node the new addresses of others that it cannot find."`
+	GoAlone     goAloneCmd      `cmd:"" group:"For repairs:" name:"force-quorum" help:"Force quorum: let this node continue without all others, which are dead."`
 	Certificate certificateCmd  `cmd:"" help:"Print the SHA-256 of the certificate that this node shows to browsers, to compare it with theirs."`
-	Rekey       rekeyCmd        `cmd:"" help:"Give all nodes new keys, so that those on disks that have left your control open nothing any more."`
+	Rekey       rekeyCmd        `cmd:"" group:"For repairs:" help:"Give all nodes new keys, so that those on disks that have left your control open nothing any more."`
 	Space       clusterSpaceCmd `cmd:"" help:"Show or change how far pools may be over-provisioned, and whether a full pool purges the trash."`
 	Protection  protectionCmd   `cmd:"" help:"Show what protects the data and what is missing, or dismiss an item of that checklist."`
 	Name        clusterNameCmd  `cmd:"" help:"Show or set the name that the web interface, notifications and metrics show."`

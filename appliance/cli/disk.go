@@ -19,8 +19,8 @@ import (
 // diskCmds are the commands about disks.
 type diskCmds struct {
 	List     diskListCmd     `cmd:"" help:"List the disks of all nodes, used or free, with their health."`
-	Examine  diskExamineCmd  `cmd:"" alias:"smart" help:"Read the SMART data of this machine's disks now, as root."`
-	Announce diskAnnounceCmd `cmd:"" alias:"partprobe" help:"Make this machine's kernel read the partitions of new pools now, as root."`
+	Examine  diskExamineCmd  `cmd:"" group:"For services:" alias:"smart" help:"Read the SMART data of this machine's disks now, as root."`
+	Announce diskAnnounceCmd `cmd:"" group:"For services:" alias:"partprobe" help:"Make this machine's kernel read the partitions of new pools now, as root."`
 	LVMJob   diskLVMJobCmd   `cmd:"" name:"lvm-job" hidden:"" help:"Be the service pmsapp-lvm, which joins disks."`
 }
 

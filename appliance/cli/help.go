@@ -35,14 +35,15 @@ Protection:
   repository   Add a bucket, a NAS or a USB disk for backups.
 
 Cluster:
-  setup        Make this machine a node, in a browser.
+  setup        Set up a whole cluster, or this machine in a browser.
   node         Add, restart and replace nodes.
   pool         Add and replace disks.
   cluster      Shut down or upgrade the whole cluster.
   user         Give people their own logins and roles.
 
 Examples:
-  pmsapp volume create vm1 --size 100G
+  pmsapp host add pve1 --iqn iqn.1993-08.org.debian:01:ab --address 192.168.1.21
+  pmsapp volume create vm1 --size 100G --host pve1
   pmsapp snapshot create vm1 --name before-upgrade
   pmsapp backup restore vm1 latest --as vm1-old
   pmsapp node maintenance node1

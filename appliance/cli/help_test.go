@@ -137,3 +137,21 @@ func TestHelpNamesTheCommonFlagsInOneLine(t *testing.T) {
 		}
 	}
 }
+
+func TestCommandsForRepairsAndServicesAreListedApart(t *testing.T) {
+	for args, parts := range map[string][]string{
+		"volume --help": {"volume create", "volume scrub", "For repairs:", "volume force "},
+		"node --help":   {"node maintenance", "For services:", "node linger"},
+		"--help-all":    {"\n  site ", "For services:", "\n  serve "},
+	} {
+		rest := helpOf(t, strings.Fields(args)...)
+		for _, part := range parts {
+			_, after, isFound := strings.Cut(rest, part)
+			if !isFound {
+				t.Errorf("expected %s to show %q in this order, but %q is not in:\n%s", args, parts, part, rest)
+			}
+
+			rest = after
+		}
+	}
+}

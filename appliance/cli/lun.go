@@ -9,13 +9,16 @@ import (
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
+// mapAdvice is the format of the advice for a volume that no host can use yet.
+const mapAdvice = "pmsapp lun map %s HOST gives it to a host that pmsapp host add has added.\n"
+
 // lunCmds are the commands about LUNs.
 type lunCmds struct {
 	List     lunListCmd     `cmd:"" help:"List the LUNs."`
-	Export   lunExportCmd   `cmd:"" help:"Export a volume to iSCSI hosts."`
-	Unexport lunUnexportCmd `cmd:"" help:"End the export of a volume; its data stays."`
 	Map      lunMapCmd      `cmd:"" help:"Give a volume to hosts."`
 	Unmap    lunUnmapCmd    `cmd:"" help:"Unmap a LUN from a host; its data stays."`
+	Export   lunExportCmd   `cmd:"" help:"Export a volume to machines that are no hosts."`
+	Unexport lunUnexportCmd `cmd:"" help:"End the export of a volume; its data stays."`
 	Verify   lunVerifyCmd   `cmd:"" help:"Check that hosts see the same LUNs at all portals."`
 }
 

@@ -33,8 +33,7 @@ type lunExportCmd struct {
 
 func (lunExportCmd) examples() []example {
 	return []example{
-		{"Give a volume to a host, with a target of its own:", "pmsapp lun export vm1 --host esx1"},
-		{"Give it to a machine that was not added as a host:",
+		{"Give a volume to a machine that was not added as a host:",
 			"pmsapp lun export vm1 --initiator iqn.1998-01.com.example:host1 --address 192.168.1.21"},
 		{"Change which hosts may use a volume:", "pmsapp lun export vm1 --change --host esx1 --host esx2 --only-hosts"},
 	}

@@ -15,11 +15,11 @@ type nodeCmds struct {
 	Drain   nodeDrainCmd   `cmd:"" help:"Move all replicas of a node elsewhere."`
 	Replace nodeReplaceCmd `cmd:"" help:"Replace a node by another one, whether it runs or is dead."`
 	Remove  nodeRemoveCmd  `cmd:"" help:"Remove a node from the cluster permanently."`
-	Rejoin  nodeRejoinCmd  `cmd:"" help:"Take back a node that a forced quorum or a restore has superseded."`
+	Rejoin  nodeRejoinCmd  `cmd:"" group:"For repairs:" help:"Take back a node that a forced quorum or a restore has superseded."`
 	Token   nodeTokenCmd   `cmd:"" help:"Make a token with which one machine can join."`
 	Restart nodeRestartCmd `cmd:"" help:"Restart this machine's node as soon as that is safe, and no other node is restarting."`
 	Cable   nodeCableCmds  `cmd:"" help:"Direct cables between storage nodes."`
-	Linger  nodeLingerCmd  `cmd:"" alias:"wait-for-guests" help:"Before this machine shuts down: wait until no Proxmox guest needs its node."`
+	Linger  nodeLingerCmd  `cmd:"" group:"For services:" alias:"wait-for-guests" help:"Before this machine shuts down: wait until no Proxmox guest needs its node."`
 
 	Maintenance nodeMaintenanceCmd `cmd:"" help:"Prepare a node for a restart while guests run; --end takes it back."`
 }

@@ -162,7 +162,7 @@ func (cmd notifyAddCmd) Run(e *env) error {
 		if made {
 			answer.Secret = r.Secret
 		}
-		return e.show(answer, func(w io.Writer) {
+		err = e.show(answer, func(w io.Writer) {
 			fmt.Fprintf(w, "%s gets notifications from now on. pmsapp notify test %s tries it.\n", out.Name,
 				out.Name)
 			if out.Weekly {
@@ -172,6 +172,10 @@ func (cmd notifyAddCmd) Run(e *env) error {
 				fmt.Fprintf(w, "The key that signs is %s\nIt is not shown again.\n", r.Secret)
 			}
 		})
+		if err == nil && e.mayOffer() {
+			e.testNewReceiver(c, out.Name)
+		}
+		return err
 	})
 }
 

@@ -16,14 +16,14 @@ type poolCmds struct {
 	Extend    poolExtendCmd    `cmd:"" help:"Add disks to a joined pool, while guests run."`
 	Set       poolSetCmd       `cmd:"" help:"Change the class of a pool, or the size and the reserve of a directory."`
 	Format    poolFormatCmd    `cmd:"" help:"Prepare a block device of this machine for a pool."`
-	Repair    poolRepairCmd    `cmd:"" help:"Erase what another program has written onto the disk of a pool of this machine."`
-	Leftover  poolLeftoverCmds `cmd:"" help:"List and delete replicas that no volume uses."`
+	Repair    poolRepairCmd    `cmd:"" group:"For repairs:" help:"Erase what another program has written onto the disk of a pool of this machine."`
+	Leftover  poolLeftoverCmds `cmd:"" group:"For repairs:" help:"List and delete replicas that no volume uses."`
 	Rebalance poolRebalanceCmd `cmd:"" help:"Move replicas from pools that are filling up to pools and nodes that have space, and spread the replicas of each volume over rooms."`
 	Evacuate  poolEvacuateCmd  `cmd:"" help:"Move all replicas in a pool to other nodes."`
 	Replace   poolReplaceCmd   `cmd:"" help:"Replace a pool by a new disk, whether the old one works or is dead."`
 	Remove    poolRemoveCmd    `cmd:"" help:"Empty a pool, and remove it from its node."`
-	Inspect   poolInspectCmd   `cmd:"" help:"List the volumes, snapshots and shares on the disk of a pool, without a cluster."`
-	Extract   poolExtractCmd   `cmd:"" help:"Copy a volume, a snapshot or the files of a share from the disk of a pool, without a cluster."`
+	Inspect   poolInspectCmd   `cmd:"" group:"For repairs:" help:"List the volumes, snapshots and shares on the disk of a pool, without a cluster."`
+	Extract   poolExtractCmd   `cmd:"" group:"For repairs:" help:"Copy a volume, a snapshot or the files of a share from the disk of a pool, without a cluster."`
 }
 
 type poolListCmd struct{}

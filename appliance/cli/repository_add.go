@@ -139,7 +139,11 @@ func (cmd repositoryAddCmd) Run(e *env) error {
 		if err != nil {
 			return err
 		}
-		return e.show(added, func(w io.Writer) { showAdded(w, added) })
+		err = e.show(added, func(w io.Writer) { showAdded(w, added) })
+		if err != nil || added.Sheet == nil || !e.mayOffer() {
+			return err
+		}
+		return e.completeRepository(c, added.Name)
 	})
 }
 

@@ -44,6 +44,7 @@ func (x *recorder) take() (got string) {
 
 // otherFiles has the flags and arguments that name a file which TestGivenFiles does not write, each with the reason.
 var otherFiles = map[string]string{
+	"setup package":                 "a Debian package, which is no text",
 	"config":                        "package config tests its forms",
 	"join file":                     "TestGivenJoinToken",
 	"backup browse passphrase-file": "TestGivenToBrowse",

@@ -25,12 +25,12 @@ type shareCmd struct {
 	Export   shareExportCmd   `cmd:"" help:"Export a share to NFS clients."`
 	Unexport shareUnexportCmd `cmd:"" help:"End the export of a share, or that to some clients; its files stay."`
 	Locks    shareLocksCmd    `cmd:"" help:"List the locks that clients have on files."`
-	Unlock   shareUnlockCmd   `cmd:"" help:"Free the locks of a host that is gone for good."`
+	Unlock   shareUnlockCmd   `cmd:"" group:"For repairs:" help:"Free the locks of a host that is gone for good."`
 
-	ResetClock shareResetClockCmd `cmd:"" help:"Set the clock of a share back, if it dates its files in the future."`
+	ResetClock shareResetClockCmd `cmd:"" group:"For repairs:" help:"Set the clock of a share back, if it dates its files in the future."`
 
-	UncertainFiles shareUncertainFilesCmd `cmd:"" help:"List the files that may be corrupt since volume force."`
-	AcceptFiles    shareAcceptFilesCmd    `cmd:"" help:"Let clients use uncertain files again, as they are."`
+	UncertainFiles shareUncertainFilesCmd `cmd:"" group:"For repairs:" help:"List the files that may be corrupt since volume force."`
+	AcceptFiles    shareAcceptFilesCmd    `cmd:"" group:"For repairs:" help:"Let clients use uncertain files again, as they are."`
 }
 
 type shareListCmd struct{}
@@ -134,10 +134,13 @@ type shareCreateCmd struct {
 
 	For string `help:"Who uses it: hypervisors, as root, or people, who may all make files in its top folder. A terminal asks." enum:",hypervisors,people" default:"" placeholder:"WHOM"`
 	ownerFlags
+
+	Client []string `sep:"none" help:"Export it to these clients at once." placeholder:"CLIENT"`
+	Quota  *size    `help:"The space that each user may take." placeholder:"SIZE"`
 }
 
 func (shareCreateCmd) examples() []example {
-	return []example{{line: "pmsapp share create images --size 200G"}}
+	return []example{{line: "pmsapp share create office --size 1T --for people --client 192.168.1.0/24"}}
 }
 
 // Help implements kong.HelpProvider.
@@ -150,6 +153,12 @@ func (cmd shareCreateCmd) Run(e *env) error {
 	n := api.NewVolume{Name: cmd.Name, Size: int64(cmd.Size), Replicas: cmd.Replicas, Nodes: cmd.Nodes,
 		Durability: cmd.Durability, Class: cmd.Class, OverSubscribe: cmd.OverSubscribe}
 	n.Replicas = n.ReplicaCount()
+
+	clients, err := clientsOf(e.ctx, cmd.Client, net.DefaultResolver.LookupNetIP)
+	if err != nil {
+		return err
+	}
+
 	return e.call(func(c *api.Client) (err error) {
 		if cmd.For == "" && cmd.ownerFlags == (ownerFlags{}) {
 			if cmd.For, err = e.usersOfShare(); err != nil {
@@ -159,17 +168,36 @@ func (cmd shareCreateCmd) Run(e *env) error {
 		if n.ShareOwner = api.ShareOwner(cmd.ownerFlags); cmd.For == forPeople && n.Mode == "" {
 			n.Mode = modeWorldWritable
 		}
+		if err := e.offerNFS(c); err != nil {
+			return err
+		}
 		s, err := c.CreateShare(e.ctx, n)
 		if err != nil {
 			return err
 		}
 		defer e.noteRemark(s.Volume)
 
+		if cmd.Quota != nil {
+			s, err = c.SetQuota(e.ctx, cmd.Name, api.SetQuota{Limit: fmt.Sprint(int64(*cmd.Quota))})
+		}
+
+		rule, squash := api.NewShareRule{Clients: prefixes(clients)}, ""
+		if cmd.For == forHypervisors {
+			rule.Squash, squash = "none", " --squash none"
+		}
+		if err == nil && cmd.Client != nil {
+			s, err = c.SetShareRule(e.ctx, cmd.Name, rule)
+		}
+		if err != nil {
+			return fmt.Errorf("%s is created, so go on with pmsapp share quota and share export: %w", n.Name, err)
+		}
+
 		return e.show(s, func(w io.Writer) {
-			squash := ""
-			if cmd.For == forHypervisors {
-				squash = " --squash none"
+			if cmd.Client != nil {
+				showShare(w, s)
+				return
 			}
+
 			fmt.Fprintf(w, "%s has %s. pmsapp share export %s --client PREFIX%s lets clients use it.\n", s.Name,
 				humanize.Size(s.Size), s.Name, squash)
 			if s.Durability == api.Memory {

@@ -19,19 +19,19 @@ type volumeCmds struct {
 	Copy     volumeCopyCmd     `cmd:"" help:"Create a copy of what a volume is now. Both can be used at once."`
 	Delete   volumeDeleteCmd   `cmd:"" help:"Move a volume to the trash, or purge it."`
 	Restore  volumeRestoreCmd  `cmd:"" help:"Bring a deleted volume back from the trash."`
-	Adopt    volumeAdoptCmd    `cmd:"" alias:"import" help:"Import a volume whose replicas exist, but which a restored catalog does not know."`
-	Withdraw volumeWithdrawCmd `cmd:"" name:"force-unexport" help:"Force the end of all exports of a volume that is unavailable."`
-	Force    volumeForceCmd    `cmd:"" alias:"force-online" help:"Force a volume online with one replica, even a stale one, when those in sync are out of reach."`
+	Adopt    volumeAdoptCmd    `cmd:"" group:"For repairs:" alias:"import" help:"Import a volume whose replicas exist, but which a restored catalog does not know."`
+	Withdraw volumeWithdrawCmd `cmd:"" group:"For repairs:" name:"force-unexport" help:"Force the end of all exports of a volume that is unavailable."`
+	Force    volumeForceCmd    `cmd:"" group:"For repairs:" alias:"force-online" help:"Force a volume online with one replica, even a stale one, when those in sync are out of reach."`
 	Keep     volumeKeepCmd     `cmd:"" name:"make-permanent" help:"Make a scratch volume an ordinary one, which goes to the trash when it is deleted."`
 	Purge    volumePurgeCmd    `cmd:"" help:"Purge a volume in the trash: it cannot be restored afterwards."`
 	Replica  replicaCmd        `cmd:"" help:"Change where a volume's replicas are."`
 	Resize   volumeResizeCmd   `cmd:"" help:"Make a volume larger while it is in use."`
 	Set      volumeSetCmd      `cmd:"" help:"Change the class, the durability, the serving node, the note or the labels of a volume while it is in use."`
 	Rename   volumeRenameCmd   `cmd:"" help:"Give a volume another name."`
-	Resync   volumeResyncCmd   `cmd:"" help:"Retry a failed resync now."`
+	Resync   volumeResyncCmd   `cmd:"" group:"For repairs:" help:"Retry a failed resync now."`
 	Scrub    volumeScrubCmd    `cmd:"" help:"Read all of a volume's replicas, verify their checksums, compare them, and repair what is corrupt."`
 
-	TakeKeptBlocks volumeTakeKeptBlocksCmd `cmd:"" help:"Replace unreadable blocks by the versions that a returning replica had."`
+	TakeKeptBlocks volumeTakeKeptBlocksCmd `cmd:"" group:"For repairs:" help:"Replace unreadable blocks by the versions that a returning replica had."`
 }
 
 type volumeListCmd struct {

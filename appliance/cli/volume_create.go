@@ -33,8 +33,8 @@ type volumeCreateCmd struct {
 
 func (volumeCreateCmd) examples() []example {
 	return []example{
+		{line: "pmsapp volume create vm1 --size 100G --host pve1,pve2"},
 		{line: "pmsapp volume create vm1 --size 100G"},
-		{line: "pmsapp volume create vm1 --size 100G --host pve1"},
 		{line: "pmsapp volume create vm1 --from vm1.vmdk"},
 		{line: "pmsapp volume create films --size 2T --class hdd"},
 	}
@@ -117,8 +117,7 @@ func (e *env) showCreated(v api.Volume, block int) error {
 			fmt.Fprintf(w, "%s %s", sep, r.Node)
 		}
 		if v.LUN == nil && len(v.Maps) == 0 {
-			fmt.Fprintf(w, ". pmsapp lun export %s --initiator IQN --address ADDRESS makes it a LUN of that host.\n",
-				v.Name)
+			fmt.Fprintf(w, ". "+mapAdvice, v.Name)
 		} else {
 			fmt.Fprintln(w, ".")
 			showExports(w, v)

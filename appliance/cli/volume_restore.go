@@ -39,7 +39,6 @@ func (cmd volumeRestoreCmd) Run(e *env, c *api.Client) error {
 			return
 		}
 		fmt.Fprintf(w, "%s is back, with its data and without its exports: no host can use it yet.\n", v.Name)
-		fmt.Fprintf(w, "pmsapp lun map %s HOST gives it to a host of pmsapp host list, pmsapp lun export %s "+
-			"--initiator IQN --address ADDRESS to any other.\n", v.Name, v.Name)
+		fmt.Fprintf(w, mapAdvice, v.Name)
 	})
 }

@@ -31,7 +31,7 @@ var ownParsing = map[string]string{
 		appliance/backup/repository/address/address.go appliance/cli/notify.go appliance/config/address.go
 		appliance/config/direct_links.go appliance/config/virtual_address.go appliance/monitor/notify/send_http.go
 		appliance/monitor/notify/send_mail.go appliance/monitor/notify/send_mail_oauth.go
-		appliance/monitor/receivers.go appliance/setup/machine.go
+		appliance/monitor/receivers.go appliance/setup/machine.go appliance/setup/without_page.go
 		appliance/storage/diskencryption/key_server_clients.go appliance/storage/diskencryption/key_server_external.go
 		cluster/web_certificate.go internal/catalog/node_links.go internal/catalog/node_listeners.go
 		internal/private/url.go appliance/base/requests/grants/grants.go`,

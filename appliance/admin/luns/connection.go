@@ -132,7 +132,7 @@ func volumeAccess(st *catalog.State, v catalog.Volume, host, common string) (acc
 	all := volumeAccesses(st, v, common)
 	if len(all) == 0 && host == "" {
 		return access{}, api.Errorf(api.ErrConflict,
-			fmt.Sprintf("pmsapp lun export %s --initiator IQN --address ADDRESS first", v.Name), "no host may use %s",
+			fmt.Sprintf("pmsapp lun map %s HOST first", v.Name), "no host may use %s",
 			v.Name)
 	}
 

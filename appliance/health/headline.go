@@ -31,7 +31,9 @@ type Headline struct {
 	Losses []whatif.PathLoss      // the hosts that would lose further volumes, for want of a path
 	Claim  Claim
 
-	Problems []*warning.Problem // the most urgent first
+	Problems []*warning.Problem // the most urgent first, without the muted ones
+	// AllProblems has those, too, because a mute changes no notification.
+	AllProblems []*warning.Problem
 	// Effect says what has stopped, or would stop. Normally Text says that. Effect is set only if the headline begins
 	// with the most urgent problem, Problems[0], instead.
 	Effect string
@@ -45,7 +47,13 @@ func (f Facts) Judge(all []warning.Warning) Headline {
 	f.markMuted(all)
 
 	h := f.describeImpact(all)
-	h.Text, h.Problems = fitSentences(h.Text), f.problems(all)
+	h.Text, h.AllProblems = fitSentences(h.Text), f.problems(all)
+	h.Problems = slices.DeleteFunc(slices.Clone(h.AllProblems), func(p *warning.Problem) bool { return p.IsMuted })
+
+	// The risk may come from the muted problem, and must not be blamed on the next one.
+	if h.Safety != Safe && len(h.AllProblems) > 0 && h.AllProblems[0].IsMuted {
+		return h
+	}
 
 	hasNoLead := len(h.Problems) == 0 || h.Problems[0].Cause.Kind == warning.QuotaNear.Kind
 	if hasNoLead || (h.Safety == Safe && h.Problems[0].Level == warning.Info) {
@@ -54,6 +62,7 @@ func (f Facts) Judge(all []warning.Warning) Headline {
 			return h
 		}
 		h.Problems = slices.Insert(h.Problems, 0, unknown)
+		h.AllProblems = slices.Insert(h.AllProblems, 0, unknown)
 	}
 	first, impact := h.Problems[0], h.Text
 

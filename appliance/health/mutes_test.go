@@ -44,6 +44,10 @@ func TestMuteHoldsUntilItEndsOrTheWarningGetsWorse(t *testing.T) {
 		f.State.Mutes = map[string]catalog.Mute{all[0].MuteKey(): {Severity: 1, Until: f.Now.Add(c.left)}}
 
 		h := f.Judge(all)
+		if len(h.AllProblems) != 1 {
+			t.Errorf("%s: expected notifications to get the problem, got %d problems", c.name, len(h.AllProblems))
+		}
+
 		if all[0].MutedUntil.IsZero() == c.isMuted || (len(h.Problems) == 0) != c.isMuted {
 			t.Errorf("%s: expected muted = %v, got %v and %d problems", c.name, c.isMuted, all[0].MutedUntil,
 				len(h.Problems))

@@ -100,8 +100,7 @@ type problemGroup struct {
 }
 
 // problems groups the current warnings and the risks (see Facts.risks) by their root cause, and returns one problem for
-// each group, the most urgent first. Muted problems are left out. It also sets the field Problem in each warning of
-// the parameter present.
+// each group, the most urgent first. It also sets the field Problem in each warning of the parameter present.
 func (f Facts) problems(present []warning.Warning) (out []*warning.Problem) {
 	isPresent := map[warning.ID]bool{}
 	for _, w := range present {
@@ -135,9 +134,8 @@ func (f Facts) problems(present []warning.Warning) (out []*warning.Problem) {
 	})
 	for _, g := range groups {
 		g.problem = f.describe(g)
-		if !g.isMuted(isPresent) {
-			out = append(out, &g.problem)
-		}
+		g.problem.IsMuted = g.isMuted(isPresent)
+		out = append(out, &g.problem)
 	}
 	for i, w := range present {
 		present[i].Problem = problemOf[w.ID]

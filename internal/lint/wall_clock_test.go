@@ -42,7 +42,7 @@ var wallClockReaders = map[string]string{
 		leaderaffinity.whereToLead leaderaffinity.moveToVerdict storage.superviseScrubs`,
 	"it only decides what people are shown": `
 		backup.summarizeRepository standby.preparePromotion nodes.KeysWaitFor pools.updateRepairs storage.spaceOf
-		admin.Facts admin.showVolume admin.acknowledgeRepairs nodes.joinTasks
+		admin.MuteWarning admin.Facts admin.showVolume admin.acknowledgeRepairs nodes.joinTasks
 		admin.warnings admin.acknowledgeReductions requests.proposeAnnounced`,
 	"it makes a change of keys wait for a machine that joins, and an admin can end that machine's token": `
 		cluster.distributeKeys`,

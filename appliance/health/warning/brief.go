@@ -44,6 +44,8 @@ func unexplained(k Kind) Brief {
 
 // Problem is one root cause, together with its consequences and the admin's next step (docs/adr/one-cause.md).
 type Problem struct {
+	IsMuted bool // an admin has put all its warnings aside
+
 	// Cause is the root cause. It need not be one of the current warnings: for example, a volume that intentionally has
 	// a single replica is a problem, but has no warning.
 	Cause       Warning

@@ -124,6 +124,27 @@ restricted_files_stay_so_through_the_bin() {
 	cannot_read bob payroll/earlier
 }
 
+# This step empties all bins, so it comes before those that fill them.
+bin_opens_no_restricted_folder() {
+	works smb anna common 'mkdir dept; mkdir dept/board; put letter dept/board/minutes; mkdir audit'
+	works smb bob common 'put letter audit/report'
+	allow anna dept/board "$(sid anna):$full"
+	allow anna audit "$(sid anna):$full"
+	works smb anna common 'del audit/report'
+	works smb bob common 'mkdir drafts; put letter drafts/a; del drafts/a; rename dept "Recycle Bin/bob/drafts/dept"'
+
+	later '2 minutes'
+	cannot_read bob 'Recycle Bin/anna (deleted by bob)/drafts/dept/board/minutes'
+	cannot_read bob 'Recycle Bin/bob/drafts/dept/board/minutes'
+	cannot_read bob 'Recycle Bin/bob (deleted by anna)/audit/report'
+	has anna common 'Recycle Bin/anna/audit/report' letter
+
+	works people empty-bins 0
+	works smb bob common 'rename "Recycle Bin/bob/drafts/dept" dept'
+	has anna common dept/board/minutes letter
+	prints '^$' find "$bins" -type f
+}
+
 owner_reaches_what_others_delete() {
 	works people add tina --quota 7M
 	works smb tina common 'mkdir films; put large films/first; put large second'

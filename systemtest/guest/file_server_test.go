@@ -24,9 +24,9 @@ func TestGuestServesAnOfficeBySMB(t *testing.T) {
 
 	c.Insist("volume create files --size 512M" + s.admission())
 	t.Log(s.setUp("files", "samba"))
-	s.check("first_people", "bad_input", "only_people_get_in", "common_folder_has_acls", "bin_keeps_deleted_files",
-		"quota_stops_only_its_person", "time_machine_has_a_limit", "removal_ends_access_and_keeps_files",
-		"is_announced", "second_run_changes_nothing")
+	s.check("first_people", "bad_input", "only_people_get_in", "common_folder_has_acls",
+		"bin_opens_no_restricted_folder", "bin_keeps_deleted_files", "quota_stops_only_its_person",
+		"time_machine_has_a_limit", "removal_ends_access_and_keeps_files", "is_announced", "second_run_changes_nothing")
 	s.expectInExplorer("GUEST1")
 	s.check("saves_take_the_quota_of_one_copy 500", "files_follow_their_folder", "archive_of_a_mac_is_taken",
 		"restricted_files_stay_so_through_the_bin", "owner_reaches_what_others_delete", "bin_has_a_size",

@@ -7,8 +7,8 @@ use v5.36;
 ## no critic (ProhibitSubroutinePrototypes) These are signatures.
 
 use List::Util qw(max);
-use SambaACL qw(write_posix_acl);
-use SambaFiles qw(names_in open_in open_path path_in people printable);
+use SambaACL qw(read_posix_acl write_posix_acl);
+use SambaFiles qw(PEOPLE_GROUP get_attribute names_in open_in open_path path_in people printable);
 
 use constant { MINUTE => 60, HOUR => 3600, DAY => 86400 };
 
@@ -21,8 +21,9 @@ my $has_failed = 0;
 my $common = open_path("$root/common");
 my $common_bins = $common && open_in($common, 'Recycle Bin');
 
-# each_file calls a function with the folder, the path as a list, and the status of all that is no folder.
-sub each_file ($folder, $visit, @path) {
+# each_file calls a function with the folder, the path as a list, and the status of all that is no folder. It leaves
+# the folders alone for which $may_enter returns false.
+sub each_file ($folder, $may_enter, $visit, @path) {
     no warnings 'recursion';    ## no critic (ProhibitNoWarnings)
 
     for my $name (names_in($folder)) {
@@ -32,7 +33,10 @@ sub each_file ($folder, $visit, @path) {
             next;
         }
 
-        each_file(open_folder($folder, $name) // next, $visit, @path, $name);
+        my $inner = open_folder($folder, $name) // next;
+        next if !$may_enter->($inner);
+
+        each_file($inner, $may_enter, $visit, @path, $name);
 
         # Samba may be about to fill a new folder. One that has files stays in any case.
         rmdir path_in($folder, $name) if $now - $status[10] > HOUR;
@@ -48,6 +52,33 @@ sub open_folder ($folder, @names) {
     }
 
     return $folder;
+}
+
+# The folders that a deletion creates have no Windows ACL. One that has been dragged into a bin has one, and may hold
+# files that the person could neither read nor delete.
+sub is_made_by_deletion ($folder) {
+    return get_attribute($folder, 'security.NTACL') eq '';
+}
+
+sub can_traverse ($person, $folder) {
+    my ($user, $group) = (stat $folder)[4, 5];
+    my $acl = read_posix_acl($folder);
+    my $group_bits = $group == PEOPLE_GROUP ? $acl->{group} : undef;
+    $group_bits |= $acl->{groups}{ +PEOPLE_GROUP } if exists $acl->{groups}{ +PEOPLE_GROUP };
+
+    return 1 & ($user == $person ? $acl->{owner} : $acl->{users}{$person} // $group_bits // $acl->{others});
+}
+
+# is_shut_out tells whether a person is kept from a path in "common" by one of its folders that still exist.
+sub is_shut_out ($person, @names) {
+    my $folder = $common;
+
+    for my $name (@names) {
+        $folder = open_folder($folder, $name) // return 0;
+        return 1 if !can_traverse($person, $folder);
+    }
+
+    return 0;
 }
 
 sub complain ($path, $problem) {
@@ -95,6 +126,7 @@ sub share_with_owner ($deleter, $folder, $path, $status) {
 
     my @folders = @$path;
     my $name = pop @folders;
+    return if is_shut_out($owner, @folders);
 
     state %bins;
     my $place = $bins{"$owner $deleter"} //= eval { joint_bin($owner, $deleter) };
@@ -114,13 +146,15 @@ sub share_with_owners () {
     my $homes = open_path("$root/homes");
 
     for my $deleter (keys %people) {
+        my $is_own = sub ($folder) { (stat $folder)[4] == $deleter && is_made_by_deletion($folder) };
+
         # Everybody can reach the files at the top of this bin, as they could at the top of "common".
         my $bin = open_folder($common_bins, $people{$deleter});
-        each_file($bin, sub (@file) { share_with_owner($deleter, @file) if $file[1]->@* > 1 }) if $bin;
+        each_file($bin, $is_own, sub (@file) { share_with_owner($deleter, @file) if $file[1]->@* > 1 }) if $bin;
 
         # Release 0.8.0 had the bin of "common" in the home folders.
         my $former_bin = open_folder($homes, $people{$deleter}, 'Recycle Bin', 'common');
-        each_file($former_bin, sub (@file) { share_with_owner($deleter, @file) }) if $former_bin;
+        each_file($former_bin, $is_own, sub (@file) { share_with_owner($deleter, @file) }) if $former_bin;
     }
 
     return;
@@ -131,12 +165,12 @@ sub each_deleted_file ($visit) {
     my %is_person = map { $_ => 1 } values %people;
 
     for my $name (keys %is_person) {
-        each_file(open_folder($homes, $name, 'Recycle Bin') // next, $visit);
+        each_file(open_folder($homes, $name, 'Recycle Bin') // next, sub ($) { 1 }, $visit);
     }
 
     for my $name ($common_bins ? names_in($common_bins) : ()) {
         next if !$is_person{ $name =~ s/ \(deleted by \S+\)\z//r };
-        each_file(open_folder($common_bins, $name) // next, $visit);
+        each_file(open_folder($common_bins, $name) // next, \&is_made_by_deletion, $visit);
     }
 
     return;

@@ -193,13 +193,14 @@ archive_of_a_mac_is_taken() {
 # cp -a does to the top folder what rsync -a does.
 office_moves_in() {
 	mkdir -p former/{Projects,Staff} former-home/Notes outside
-	for file in former/Projects/{plan,final} former/Staff/wages former-home/Notes/a outside/file; do
+	for file in former/Projects/{plan,final,by-anna} former/Staff/wages former-home/Notes/a outside/file; do
 		cp letter "$file"
 	done
 	chmod 750 former/Staff
 	chmod 444 former/Projects/final
 	ln -s /root/outside former/Projects/link
 	chown -hR 1000:1000 former former-home outside
+	chown anna former/Projects/by-anna # rsync maps owners by their names.
 	cp -a former/. /srv/files/common
 	cp -a former-home/. /srv/files/homes/anna
 	cp -a outside/file /srv/files/server/linked
@@ -207,6 +208,7 @@ office_moves_in() {
 
 	prints 'hard link elsewhere: 1.*restricted.*common/Staff' people own common /srv/files/common
 	works smb bob common 'put large Projects/plan; put letter Projects/new; put letter top; del Projects/new; del top'
+	works smb bob common 'put letter Projects/by-anna'
 	refused ACCESS_DENIED smb bob common 'put large Projects/final'
 	cannot_read bob Staff/wages
 	prints '^1000.1000.1000$' stat -c %u outside outside/file /srv/files/server/linked

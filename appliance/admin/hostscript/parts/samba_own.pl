@@ -169,7 +169,7 @@ sub is_wanted ($handle) {
     return $user == $former if $former ne '';
     return 1 if !$is_common || $start ne '';
 
-    return !$people{$user} && !own_acl($handle);
+    return !own_acl($handle);
 }
 
 # A file with hard links is taken at its last name, and so never if it has a name outside of the tree.

@@ -81,6 +81,7 @@ END_OF_FILE
 
 # A record at a portal that is gone, as after a failover to another site, would delay each boot by all its attempts.
 forget_other_portals() {
+  has_forgotten=no
   for PATH_PORTAL in $(iscsiadm -m node 2>/dev/null | awk -v target="$TARGET" '$2 == target { print $1 }'); do
     PATH_PORTAL=${PATH_PORTAL%,*}
     case " $PORTALS " in *" $PATH_PORTAL "*) continue ;; esac
@@ -89,10 +90,25 @@ forget_other_portals() {
     # iscsiadm deletes no record while its login is half done.
     record -o delete 2>/dev/null || set_record node.startup manual
     echo "This host no longer logs in at $PATH_PORTAL."
-
-    # This boot may still be waiting for that login. The unit has no process once it has ended its logins.
-    if [ "$(systemctl is-active open-iscsi)" = activating ]; then systemctl kill open-iscsi || true; fi
+    has_forgotten=yes
   done
+
+  if [ "$has_forgotten" = yes ] && is_boot_logging_in; then repeat_logins_of_boot; fi
+}
+
+is_boot_logging_in() { [ "$(systemctl is-active open-iscsi)" = activating ]; }
+
+# The unit also serves other storage, so it must run again. A restart could log out of all targets, and a start that
+# comes before the unit has failed would only join the run that is ending.
+repeat_logins_of_boot() {
+  echo "This boot was still waiting for logins, so open-iscsi starts again."
+  systemctl kill open-iscsi || true
+  for _ in 1 2 3 4 5 6 7 8 9 10; do
+    is_boot_logging_in || break
+    sleep 1
+  done
+
+  systemctl start --no-block open-iscsi || warn "other iSCSI disks may be missing: run 'systemctl start open-iscsi'"
 }
 
 connect() {

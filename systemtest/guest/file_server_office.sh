@@ -236,7 +236,7 @@ office_moves_in() {
 
 files_of_a_leaver_are_handed_over() {
 	works people add leo --quota 5M
-	works smb leo leo 'put letter notes'
+	works smb leo leo 'put letter notes; put letter scrap; del scrap'
 	works smb leo common 'mkdir deals; put letter offer'
 	allow leo deals "$(sid leo):$full" "$(sid sara):$read"
 	works smb leo common 'put letter deals/first'
@@ -245,6 +245,8 @@ files_of_a_leaver_are_handed_over() {
 	works people own anna /srv/files/homes/leo
 	works people own anna /srv/files/common --from leo
 	has anna anna leo/notes letter
+	works test -f '/srv/files/homes/leo/Recycle Bin/scrap'
+	refused 'repeat the command for /srv/files/homes/anna/leo' people own anna /srv/files/homes/leo
 	works smb anna common 'put letter deals/first; put letter deals/second'
 	has sara common deals/second letter
 	refused ACCESS_DENIED smb sara common 'put letter deals/first'

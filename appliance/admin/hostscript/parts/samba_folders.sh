@@ -87,9 +87,16 @@ move_from_home() {
   fi
 
   moved=$share/${folder##*/}
-  if [ -e "$moved" ] || [ -L "$moved" ]; then fail "$moved exists already: rename it first"; fi
+  if [ -e "$moved" ] || [ -L "$moved" ]; then
+    fail "$moved exists already. If an interrupted run has moved it there, repeat the command for $moved." \
+      "Otherwise rename it first"
+  fi
+
   mv -T "$folder" "$moved"
   each_person make_folders
+
+  # A home folder has just been created again, and its bin is emptied only there.
+  if [ -d "$folder" ] && [ -d "$moved/Recycle Bin" ]; then mv -T "$moved/Recycle Bin" "$folder/Recycle Bin"; fi
 
   echo "$folder is now $moved."
   folder=$moved

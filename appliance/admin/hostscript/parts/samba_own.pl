@@ -225,4 +225,5 @@ my $is_done = eval {
 
 my $error = $@;
 report();
-die 'Error: ', printable($present_path), ": $error", "The command can be repeated.\n" if !$is_done;
+my $advice = 'The command can be repeated for ' . printable("$share/$start");
+die 'Error: ', printable($present_path), ": $error", "$advice\n" if !$is_done;

@@ -50,6 +50,7 @@ apply_own_name() {
   own_name=$(cat "$guest_state/name-of-$1")
   [ "$own_name" != "$(present_name)" ] || return 0
 
+  echo "The server is named $own_name, whatever smb.conf says. To change that, run the set-up script with --name NAME."
   identity=$(net getlocalsid)
   net --option "netbios name = $own_name" setlocalsid "${identity##* }"
   edit_file "$config" "s/^(\\s*netbios\\s*name\\s*=).*/\\1 $own_name/I

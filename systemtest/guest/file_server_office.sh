@@ -124,6 +124,27 @@ restricted_files_stay_so_through_the_bin() {
 	cannot_read bob payroll/earlier
 }
 
+# This step empties all bins, so it comes before those that fill them.
+bin_opens_no_restricted_folder() {
+	works smb anna common 'mkdir dept; mkdir dept/board; put letter dept/board/minutes; mkdir audit'
+	works smb bob common 'put letter audit/report'
+	allow anna dept/board "$(sid anna):$full"
+	allow anna audit "$(sid anna):$full"
+	works smb anna common 'del audit/report'
+	works smb bob common 'mkdir drafts; put letter drafts/a; del drafts/a; rename dept "Recycle Bin/bob/drafts/dept"'
+
+	later '2 minutes'
+	cannot_read bob 'Recycle Bin/anna (deleted by bob)/drafts/dept/board/minutes'
+	cannot_read bob 'Recycle Bin/bob/drafts/dept/board/minutes'
+	cannot_read bob 'Recycle Bin/bob (deleted by anna)/audit/report'
+	has anna common 'Recycle Bin/anna/audit/report' letter
+
+	works people empty-bins 0
+	works smb bob common 'rename "Recycle Bin/bob/drafts/dept" dept'
+	has anna common dept/board/minutes letter
+	prints '^$' find "$bins" -type f
+}
+
 owner_reaches_what_others_delete() {
 	works people add tina --quota 7M
 	works smb tina common 'mkdir films; put large films/first; put large second'
@@ -172,13 +193,14 @@ archive_of_a_mac_is_taken() {
 # cp -a does to the top folder what rsync -a does.
 office_moves_in() {
 	mkdir -p former/{Projects,Staff} former-home/Notes outside
-	for file in former/Projects/{plan,final} former/Staff/wages former-home/Notes/a outside/file; do
+	for file in former/Projects/{plan,final,by-anna} former/Staff/wages former-home/Notes/a outside/file; do
 		cp letter "$file"
 	done
 	chmod 750 former/Staff
 	chmod 444 former/Projects/final
 	ln -s /root/outside former/Projects/link
 	chown -hR 1000:1000 former former-home outside
+	chown anna former/Projects/by-anna # rsync maps owners by their names.
 	cp -a former/. /srv/files/common
 	cp -a former-home/. /srv/files/homes/anna
 	cp -a outside/file /srv/files/server/linked
@@ -186,6 +208,7 @@ office_moves_in() {
 
 	prints 'hard link elsewhere: 1.*restricted.*common/Staff' people own common /srv/files/common
 	works smb bob common 'put large Projects/plan; put letter Projects/new; put letter top; del Projects/new; del top'
+	works smb bob common 'put letter Projects/by-anna'
 	refused ACCESS_DENIED smb bob common 'put large Projects/final'
 	cannot_read bob Staff/wages
 	prints '^1000.1000.1000$' stat -c %u outside outside/file /srv/files/server/linked
@@ -213,7 +236,7 @@ office_moves_in() {
 
 files_of_a_leaver_are_handed_over() {
 	works people add leo --quota 5M
-	works smb leo leo 'put letter notes'
+	works smb leo leo 'put letter notes; put letter scrap; del scrap'
 	works smb leo common 'mkdir deals; put letter offer'
 	allow leo deals "$(sid leo):$full" "$(sid sara):$read"
 	works smb leo common 'put letter deals/first'
@@ -222,6 +245,8 @@ files_of_a_leaver_are_handed_over() {
 	works people own anna /srv/files/homes/leo
 	works people own anna /srv/files/common --from leo
 	has anna anna leo/notes letter
+	works test -f '/srv/files/homes/leo/Recycle Bin/scrap'
+	refused 'repeat the command for /srv/files/homes/anna/leo' people own anna /srv/files/homes/leo
 	works smb anna common 'put letter deals/first; put letter deals/second'
 	has sara common deals/second letter
 	refused ACCESS_DENIED smb sara common 'put letter deals/first'

@@ -169,7 +169,7 @@ sub is_wanted ($handle) {
     return $user == $former if $former ne '';
     return 1 if !$is_common || $start ne '';
 
-    return !$people{$user} && !own_acl($handle);
+    return !own_acl($handle);
 }
 
 # A file with hard links is taken at its last name, and so never if it has a name outside of the tree.
@@ -225,4 +225,5 @@ my $is_done = eval {
 
 my $error = $@;
 report();
-die 'Error: ', printable($present_path), ": $error", "The command can be repeated.\n" if !$is_done;
+my $advice = 'The command can be repeated for ' . printable("$share/$start");
+die 'Error: ', printable($present_path), ": $error", "$advice\n" if !$is_done;

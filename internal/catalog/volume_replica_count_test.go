@@ -59,12 +59,12 @@ func TestWanted(t *testing.T) {
 	w := v()
 	w.ID, w.Name, w.Wanted, w.Replicas = ids.NewVolume(), "w", 3, []Place{at(n[0]), at(n[1])}
 	m.do(CreateVolume{Epoch: 1, Volume: w})
-	if got := m.s.Volumes[w.ID].Wanted; got != 2 {
-		t.Errorf("a new volume of 2 replicas wants %d", got)
+	if got := m.s.Volumes[w.ID].Wanted; got != 3 {
+		t.Errorf("expected a volume that begins with 2 of 3 replicas to want 3, got %d", got)
 	}
 	r := RestoredState(m.s, ids.NewLineage(), make([]byte, 32), time.Unix(2e9, 0))
-	if got := r.Volumes[w.ID].Wanted; got != 2 {
-		t.Errorf("in a restored catalog it wants %d", got)
+	if got := r.Volumes[w.ID].Wanted; got != 3 {
+		t.Errorf("expected it to want 3 in a restored catalog, too, got %d", got)
 	}
 }
 

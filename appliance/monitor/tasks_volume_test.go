@@ -37,7 +37,8 @@ func TestTasks(t *testing.T) {
 	failed := api.Task{ID: resync + n[2].String(), Kind: "resync", Volume: "vm1", Node: "c", State: "failed",
 		Why: "the pool is full", Seconds: -1}
 	scrub := api.Task{ID: task.OfScrub(v.ID, shown.Scrub.Began), Kind: "scrub", Volume: "vm1", State: "running",
-		Done: 5, Total: 10, Seconds: -1, Request: "key"}
+		Done: 5, Total: 10, Seconds: -1, Request: "key",
+		AfterCancel: "What was found so far stays known, and the rest is not checked."}
 	work := Volume{Volume: v, Shown: shown, Now: replicas}
 	list := TaskList{State: func() *catalog.State { return st },
 		Volumes: func(*catalog.State) []Volume { return []Volume{work} }}

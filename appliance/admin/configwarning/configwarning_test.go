@@ -98,7 +98,7 @@ var uncheckedParts = map[string]string{
 		SecondFactors Ancestors Incidents Repairs Revocations Reductions Tasks`,
 	"it is checked when it is uploaded, and the answer has warnings": "WebCertificate",
 	"each value that is accepted works": `Admin Upgraded JoinTokens Users Rules
-		Resync Space ReplicaTLS Declined ClusterName`,
+		Resync Space ReplicaTLS Declined ClusterName Mutes`,
 	"it is called when it is set, and status warns later":           "Heartbeat",
 	"it is tried when it is set up, and status warns later":         "Connectors Pairing Overrides",
 	"the address is checked first, and status warns later":          "Homes Listening",

@@ -84,7 +84,7 @@ var unaffected = map[string]string{
 		AuditSubmission.Category`,
 	"it has the host names that a CA has signed": "WebCertificate.Chain WebCertificate.Key",
 	"it is one of two fixed words":               "Volume.Use",
-	"it is made of Alarm.Subject":                "State.Alarms",
+	"it is made of Alarm.Subject":                "State.Alarms State.Mutes",
 	"it tells what has happened, with the names of that time": `APIToken.By Alarm.Text Event.Text Keys.Exposed MissedEvents.Text
 		Incident.Kind Incident.Snapshot Event.Args TokenUse.Name Tunable.By OpenReductions.Text`,
 	"it is an address, a path, or the name of an initiator or a port": `APIToken.From Export.Initiators

@@ -151,7 +151,7 @@ func (g chowner) chownPool(path string) error {
 	for _, e := range entries {
 		switch strings.TrimSuffix(e.Name(), ".new") {
 		case superblock, superblock + ".copy", "epochs", "epochs.copy", "bounds", "proof", "metadata",
-			"replicas": // docs/dev/FORMATS.md
+			"automatic-size", "replicas": // docs/dev/FORMATS.md
 			ours = append(ours, e.Name())
 		case "lost+found":
 		default:

@@ -140,6 +140,7 @@ func (r *replica) writeOthers(list []intent.OtherEntry) error {
 	}
 	r.mu.Lock()
 	r.others = o
+	r.updatePartners()
 	r.mu.Unlock()
 	return nil
 }

@@ -20,7 +20,7 @@ func (j job) takeTurn() {
 	demand, takesTurns := diskqueue.DemandOf(&j.c.Command, copies)
 	if takesTurns {
 		if j.r != nil && j.c.Kind.ChangesData() {
-			demand.Partners = j.r.partners()
+			demand.Partners = diskqueue.Partners(j.r.partners.Load())
 		}
 
 		var hasTurn bool
@@ -45,19 +45,17 @@ func (j job) endDiskTurn() peer.DiskWait {
 	return peer.DiskWait{Took: wait.Took, Neighbour: wait.Neighbour, Excused: wait.Took}
 }
 
-// partners returns the pools of the other members, as far as this replica has them on record. The ids of pools are
-// random, so their sum tells the sets apart.
-func (r *replica) partners() (sum diskqueue.Partners) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-
+// updatePartners derives the partners from the record of the other replicas. The ids of pools are random, so their sum
+// tells the sets apart. The caller holds mu.
+func (r *replica) updatePartners() {
+	var sum uint64
 	for _, other := range r.others.Others {
 		if isPresent(other) {
-			sum += diskqueue.Partners(binary.BigEndian.Uint64(other.ID.Pool[:]))
+			sum += binary.BigEndian.Uint64(other.ID.Pool[:])
 		}
 	}
 
-	return sum
+	r.partners.Store(sum)
 }
 
 // queueForTurn is a function of its own, so that only a job that waits is moved to the heap.

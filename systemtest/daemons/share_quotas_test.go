@@ -153,7 +153,8 @@ func TestQuotaStopsOnlyItsUserAndTheAdminIsWarned(t *testing.T) {
 
 	s.Refuses("already", "share mkdir office anna --owner 1001")
 	s.Refuses("id -u", "share quota office 1G --user anna")
-	s.Refuses("no limit", "share quota office 20")
+	s.Refuses("has no unit", "share quota office 20")
+	s.Refuses("no limit", "share quota office 20B")
 
 	bert, root := mountAs(s, "office", bertUID), mountAs(s, "office", 0)
 	for _, other := range []person{bert, root} {
@@ -248,7 +249,7 @@ func TestQuotaFollowsRollbacksClonesAndRestores(t *testing.T) {
 	s.Run("snapshot restore office monday --path anna/half --to anna/from-snapshot")
 	s.Run("backup restore office nightly --path anna/half --to anna/from-backup")
 	share, err := s.Client().Share(s.Ctx, "office")
-	want := []api.UserUsage{{UID: annaUID, Used: 2 * annasQuota, Limit: annasQuota, Near: true}}
+	want := []api.UserUsage{{UID: annaUID, Used: 2 * annasQuota, Limit: annasQuota, Near: true, AtLimit: true}}
 	if err != nil || !slices.Equal(share.Users, want) {
 		t.Errorf("after the restores of files the users are %+v (%v), want %+v", share.Users, err, want)
 	}

@@ -46,7 +46,7 @@ yes guest %[1]d | dd of=/dev/pve/vm%[1]d bs=1M count=64 iflag=fullblock oflag=di
 	path := strings.Trim(poolInThinPool, `"`)
 	plan := setup.Plan{Pools: []string{path}, Create: map[string]int64{path: 2 << 30},
 		Accept: []string{"state", "memory", "clock", "host"}}
-	joinedSite{s.office}.callSetup("/v1/setup", plan)
+	joinedSite(s).callSetup("/v1/setup", plan)
 	s.connect(s.a)
 
 	s.b.configure(poolInThinPool)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/pmsapp/pmsapp/appliance/catalogbackup/catalogfile"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
@@ -34,6 +35,16 @@ func replay(c *testsite.Site, node int, bin string) *catalog.State {
 
 	st, err := catalog.DecodeSnapshot(content)
 	c.Must(err)
+
+	if id := catalogfile.SecretsKey(st); id != "" { // Each backup seals the same secrets with another nonce.
+		key, isFound := catalogfile.KeyIn(c.Nodes[node].Config.State, id)
+		if !isFound {
+			c.T.Fatalf("expected that the node has the key %s of its backup", id)
+		}
+
+		st, err = catalogfile.OpenSecrets(st, key)
+		c.Must(err)
+	}
 
 	st = st.ForUnsealedBackup() // Releases up to 0.6.0 leave the secrets in.
 

@@ -19,7 +19,8 @@ func firstVersion(seed uint64) int {
 		return catalog.Version
 	}
 
-	former := []int{catalog.RoomsSince, catalog.ScrambledLogsSince, catalog.DurableChecksumsSince}
+	former := []int{catalog.RoomsSince, catalog.ScrambledLogsSince, catalog.DurableChecksumsSince,
+		catalog.SealedSecretsSince}
 
 	return former[seed/upgradeEvery%uint64(len(former))]
 }

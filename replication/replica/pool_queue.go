@@ -71,6 +71,11 @@ func (j job) queueForTurn(demand diskqueue.Demand) {
 	})
 }
 
+// startPaced is a function of its own, because its closure would move each job of its caller to the heap.
+func (j job) startPaced(class peer.Class) {
+	j.p.work.work.Go(func() { j.runPaced(class) })
+}
+
 // runPaced runs a background job when the disk's queue admits it (diskqueue.Queue.AwaitTurn). If the session ends while
 // the job waits, its command fails at once, so a fence never waits for queued jobs.
 func (j job) runPaced(c peer.Class) {

@@ -244,7 +244,7 @@ func (j job) dispatch() {
 	case class == peer.ClassProvision:
 		j.p.provisioner.run(j)
 	case class != peer.ClassPrompt:
-		j.p.work.work.Go(func() { j.runPaced(class) })
+		j.startPaced(class)
 	case j.tryFastPath():
 	default:
 		j.toWorker(j.loop())

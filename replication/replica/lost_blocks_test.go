@@ -232,7 +232,10 @@ var unproved = map[string]func(s *rotSite) []byte{
 		s.writeAndLoseChecksum(lostAt, blockOfByte(2))
 
 		missed := s.file(0, fileMissed).data
+
+		s.nodes[0].disk.mu.Lock()
 		missed.CorruptMedia(0, make([]byte, missed.Size()), true)
+		s.nodes[0].disk.mu.Unlock()
 
 		return s.stored(1)
 	},
@@ -271,11 +274,17 @@ var unproved = map[string]func(s *rotSite) []byte{
 
 // writeAndLoseChecksum is a write after which node 0 has the block's former checksum.
 func (s *rotSite) writeAndLoseChecksum(off int64, data []byte) {
-	sums := s.file(0, checksum.FileName).data
+	sums, disk := s.file(0, checksum.FileName).data, s.nodes[0].disk
+
+	disk.mu.Lock()
 	before := sums.Read(0, sums.Size())
+	disk.mu.Unlock()
 
 	s.write(off, data)
 	time.Sleep(rotSettle)
+
+	disk.mu.Lock()
+	defer disk.mu.Unlock()
 
 	sums.CorruptMedia(0, before, true)
 }

@@ -3,7 +3,6 @@ package setup
 import (
 	"context"
 	"maps"
-	"path/filepath"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/setup/check"
@@ -43,15 +42,18 @@ func newDevices(create map[string]int64, pools []string, offered []lvm.Space) (a
 // makeDevices makes the devices that are still missing, erases them and the disks in Plan.Wipe, and joins those in
 // Plan.OnePool. It can be called again after an error.
 func (r *preparedNode) makeDevices(ctx context.Context, host lvm.Machine) error {
+	erase := func(path string) error { return replica.FormatDevice(path, true) }
+
 	for len(r.create) > 0 {
 		d := r.create[0]
-		if err := host.Make(ctx, d.Space, d.size); err != nil {
+		if err := host.Make(ctx, d.Space, d.size, erase); err != nil {
 			return err
 		}
-		r.create, r.wipe = r.create[1:], append(r.wipe, filepath.Join(host.Root, d.Path))
+		r.create = r.create[1:]
 	}
+
 	for _, path := range r.wipe {
-		if err := replica.FormatDevice(path, true); err != nil {
+		if err := erase(path); err != nil {
 			return err
 		}
 	}

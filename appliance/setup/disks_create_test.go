@@ -23,36 +23,87 @@ func noPrograms(context.Context, string, ...string) ([]byte, error) { return nil
 // oneDisk is a Proxmox host with one disk, whose volume group has 16 GiB free. Its new volumes have old data.
 type oneDisk struct {
 	root   string
+	volume string   // the name of the logical volume that was made
+	size   int64    // its bytes
 	made   []string // the calls of lvcreate
 	refuse error    // what lvcreate fails with
+	cut    error    // what lvcreate fails with after it has made the volume
 }
+
+func newOneDisk(t *testing.T) *oneDisk {
+	return &oneDisk{root: machine(t, map[string]string{"sys/block/sda/size": "0", "dev/sda": "", proxmoxProgram: "",
+		"proc/meminfo": "MemTotal:       67108864 kB\n"})}
+}
+
+func (d *oneDisk) device() string { return filepath.Join(d.root, "dev/pve", d.volume) }
 
 func (d *oneDisk) run(_ context.Context, program string, args ...string) ([]byte, error) {
 	switch program {
 	case "pvs":
-		return []byte(`{"report":[{"pv":[{"pv_name":"/dev/sda","vg_name":"pve","vg_uuid":"a","vg_attr":"wz--n-",` +
-			`"vg_free":"17179869184"}]}]}`), nil
+		return fmt.Appendf(nil, `{"report":[{"pv":[{"pv_name":"/dev/sda","vg_name":"pve","vg_uuid":"a",`+
+			`"vg_attr":"wz--n-","vg_free":"%d"}]}]}`, 16<<30-d.size), nil
 	case "lvs":
-		return fmt.Appendf(nil, `{"report":[{"lv":[{"vg_name":"pve","lv_name":%q}]}]}`,
-			[]string{"root", "pmsapp"}[len(d.made)]), nil
+		return fmt.Appendf(nil, `{"report":[{"lv":[{"vg_name":"pve","lv_name":%q,"lv_size":"%d"}]}]}`,
+			d.volume, d.size), nil
 	case "lvcreate":
-		if d.refuse != nil {
-			return nil, d.refuse
-		}
-		d.made = append(d.made, strings.Join(args, " "))
-		path := filepath.Join(d.root, "dev/pve/pmsapp")
-		return nil, errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte("old"), 0o600),
-			os.Truncate(path, 16<<20))
+		return nil, d.create(args)
+	case "lvrename":
+		former := d.device()
+		d.volume = args[2]
+
+		return nil, os.Rename(former, d.device())
+	case "lvremove":
+		d.volume, d.size = "", 0
+
+		return nil, os.Remove(filepath.Join(d.root, "dev", args[1]))
 	}
+
 	return nil, exec.ErrNotFound
+}
+
+func (d *oneDisk) create(args []string) error {
+	if d.refuse != nil {
+		return d.refuse
+	}
+	if d.volume != "" {
+		return errors.New("insufficient free space")
+	}
+
+	d.made = append(d.made, strings.Join(args, " "))
+	d.volume = args[4]
+	_, err := fmt.Sscanf(args[6], "%db", &d.size)
+
+	return errors.Join(err, os.MkdirAll(filepath.Dir(d.device()), 0o755),
+		os.WriteFile(d.device(), []byte("old"), 0o600), os.Truncate(d.device(), 16<<20), d.cut)
+}
+
+func TestLogicalVolumeIsMadeAgainAfterAnInterruptionBeforeItsErasure(t *testing.T) {
+	d := newOneDisk(t)
+	host := lvm.Machine{Root: d.root, Run: d.run}
+
+	for _, d.cut = range []error{errors.New("the power is cut"), nil} {
+		m, err := describeMachine(t.Context(), config.Default(), host)
+		if err != nil || len(m.Places) != 0 || len(m.Spaces) != 1 || m.Spaces[0].Free != 16<<30 {
+			t.Fatalf("expected a space of 16 GiB, and no place with data, got %+v: %v", m, err)
+		}
+
+		node := preparedNode{create: []newDevice{{m.Spaces[0], m.Spaces[0].Suggested}}}
+		if err := node.makeDevices(t.Context(), host); !errors.Is(err, d.cut) {
+			t.Fatalf("expected the error %v, got %v", d.cut, err)
+		}
+	}
+
+	m, err := describeMachine(t.Context(), config.Default(), host)
+	if err != nil || len(m.Places) != 1 || m.Places[0].State != Free {
+		t.Errorf("expected one free place, got %+v: %v", m.Places, err)
+	}
 }
 
 // TestOnProxmox sets up a Proxmox host with one disk. Nothing is made before the last step, which can be repeated.
 func TestOnProxmox(t *testing.T) {
 	const path = "/dev/pve/pmsapp"
 	b := newBench(t)
-	d := &oneDisk{root: machine(t, map[string]string{"sys/block/sda/size": "0", "dev/sda": "", proxmoxProgram: "",
-		"proc/meminfo": "MemTotal:       67108864 kB\n"})}
+	d := newOneDisk(t)
 	b.host = lvm.Machine{Root: d.root, Run: d.run}
 	call := func(method, path string, body, answer any) {
 		t.Helper()
@@ -91,7 +142,7 @@ func TestOnProxmox(t *testing.T) {
 	d.refuse = nil
 	call("POST", "/v1/setup/start", Start{made.Cluster}, &made)
 	if _, err := replica.Inspect(filepath.Join(d.root, path)); err != nil || !b.node() ||
-		fmt.Sprint(d.made) != "[--yes --addtag pmsapp --name pmsapp --size 8589934592b pve]" {
+		fmt.Sprint(d.made) != "[--yes --addtag pmsapp --name pmsapp.new --size 8589934592b pve]" {
 		t.Errorf("made %q, which has: %v", d.made, err)
 	}
 	if c, err := config.Load(b.file); err != nil || c.ReadCache != 1 || fmt.Sprint(c.Pools) != "["+path+"]" {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -81,15 +82,17 @@ func (m Machine) findLVM(ctx context.Context, f *Found) error {
 	for _, group := range slices.Sorted(maps.Keys(groups)) {
 		offer := func(s Space, volume string, free, suggested int64) {
 			s.Path = path.Join("/dev", group, volume)
-			isIt := func(v row) bool { return v["vg_name"] == group && v["lv_name"] == volume }
-			if slices.ContainsFunc(volumes, isIt) {
+			if findVolume(volumes, group, volume) != nil {
 				f.Made = append(f.Made, s.Path)
 				return
 			}
 			f.offer(s, free, suggested)
 		}
+
 		// A thin pool needs free extents of its group if its metadata have to grow.
-		offer(Space{Name: group, Kind: VolumeGroup}, name, groups[group], percentOf(groups[group], 90))
+		free := groups[group] + int64(findVolume(volumes, group, provisionalName).number("lv_size"))
+		offer(Space{Name: group, Kind: VolumeGroup}, name, free, percentOf(free, 90))
+
 		for _, v := range volumes {
 			if v["vg_name"] == group && usablePool.MatchString(v["lv_attr"]) {
 				// The thin volume never has to grow, and its pool sizes itself inside it.
@@ -101,6 +104,44 @@ func (m Machine) findLVM(ctx context.Context, f *Found) error {
 		}
 	}
 	return nil
+}
+
+// findVolume returns the row of a logical volume, or nil.
+func findVolume(volumes []row, group, volume string) row {
+	for _, v := range volumes {
+		if v["vg_name"] == group && v["lv_name"] == volume {
+			return v
+		}
+	}
+
+	return nil
+}
+
+// makeLinear makes a logical volume of free extents, which may hold old data. The volume gets its name only when it is
+// erased, because the next set-up would otherwise take that data for somebody's, and refuse the volume.
+func (m Machine) makeLinear(ctx context.Context, s Space, size int64, erase func(device string) error) error {
+	volumes, err := m.report(ctx, "lv", "vg_name,lv_name")
+	if err != nil {
+		return err
+	}
+
+	if findVolume(volumes, s.Name, provisionalName) != nil {
+		if _, err := m.Run(ctx, "lvremove", "--yes", path.Join(s.Name, provisionalName)); err != nil {
+			return err
+		}
+	}
+
+	provisional := s
+	provisional.Path = path.Join("/dev", s.Name, provisionalName)
+	if err := m.create(ctx, provisional.Path, lvcreate(provisional, size)...); err != nil {
+		return err
+	}
+
+	if err := erase(filepath.Join(m.Root, provisional.Path)); err != nil {
+		return err
+	}
+
+	return m.create(ctx, s.Path, "lvrename", s.Name, provisionalName, path.Base(s.Path))
 }
 
 // Activation returns the machine for package activation.

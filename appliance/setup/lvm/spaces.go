@@ -29,6 +29,8 @@ const (
 	MinSize = 1 << 30
 	// name is the name of the devices that are made. Proxmox takes only vm-* and base-* for disks of guests.
 	name = "pmsapp"
+	// provisionalName is the name of a logical volume that may still show the data of deleted ones.
+	provisionalName = name + ".new"
 )
 
 // Space is free space in which a device can be made.
@@ -98,28 +100,46 @@ func (s Space) Fits(size int64) error {
 	return nil
 }
 
-// Make makes the device of a space that Find has returned, and waits until it is there. The device may still have the
-// data of volumes that were deleted. Make fails if the device exists already.
-func (m Machine) Make(ctx context.Context, s Space, size int64) error {
+// Make makes the device of a space that Find has returned, and has it erased. It fails if the device exists already.
+// After an interruption, the device is blank or erased, or Find offers its space again.
+func (m Machine) Make(ctx context.Context, s Space, size int64, erase func(device string) error) error {
 	if err := s.Fits(size); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, makeTimeout)
 	defer cancel()
+
+	if s.Kind == VolumeGroup {
+		return m.makeLinear(ctx, s, size, erase)
+	}
+
 	command := lvcreate(s, size)
 	if s.Kind == ZFS {
 		command = zfsCreate(s, size)
 	}
-	if _, err := m.Run(ctx, command[0], command[1:]...); err != nil {
-		return fmt.Errorf("making %s: %w", s.Path, err)
+
+	if err := m.create(ctx, s.Path, command...); err != nil {
+		return err
 	}
-	for { // udev makes the path
-		if _, err := os.Stat(filepath.Join(m.Root, s.Path)); err == nil {
+
+	return erase(filepath.Join(m.Root, s.Path))
+}
+
+// create runs a command that makes a device, and waits until udev has made its path.
+func (m Machine) create(ctx context.Context, device string, command ...string) error {
+	if _, err := m.Run(ctx, command[0], command[1:]...); err != nil {
+		return fmt.Errorf("making %s: %w", device, err)
+	}
+
+	for {
+		if _, err := os.Stat(filepath.Join(m.Root, device)); err == nil {
 			return nil
 		}
+
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%s was made, but has not appeared: %w", s.Path, ctx.Err())
+			return fmt.Errorf("%s was made, but has not appeared: %w", device, ctx.Err())
 		case <-time.After(50 * time.Millisecond):
 		}
 	}

@@ -42,7 +42,8 @@ const (
 func withFiles(t testing.TB, run func(program string, args []string) (string, error)) Machine {
 	root := t.TempDir()
 	for file, text := range map[string]string{"dev/sda": "", "dev/sdb": "", "sys/block/sda/size": "1",
-		"sys/block/sdb/device/vendor": "PMSAPP  \n", "sys/module/zfs/version": "2", "dev/x": ""} {
+		"sys/block/sdb/device/vendor": "PMSAPP  \n", "sys/module/zfs/version": "2", "dev/x": "",
+		"dev/a/pmsapp.new": ""} {
 		file = filepath.Join(root, file)
 		err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(text), 0o600))
 		if err != nil {
@@ -116,25 +117,36 @@ func TestThinVolumeIsAsLargeAsItsThinPoolWhateverGuestsHave(t *testing.T) {
 	}
 }
 
-func TestMake(t *testing.T) {
+func TestMakeErasesADeviceOfEachKindBeforeItCanShowOldData(t *testing.T) {
 	for kind, want := range map[Kind]string{
-		VolumeGroup: "lvcreate [--yes --addtag pmsapp --name x --size 2147483648b a]",
-		ThinPool:    "lvcreate [--yes --addtag pmsapp --name x --virtualsize 2147483648b --thin a]",
-		ZFS:         "zfs [create -V 2147483648 -o volblocksize=16k -o sync=standard a/pmsapp]",
+		VolumeGroup: "lvcreate [--yes --addtag pmsapp --name pmsapp.new --size 2147483648b a]; erase pmsapp.new; " +
+			"lvrename [a pmsapp.new x]",
+		ThinPool: "lvcreate [--yes --addtag pmsapp --name x --virtualsize 2147483648b --thin a]; erase x",
+		ZFS:      "zfs [create -V 2147483648 -o volblocksize=16k -o sync=standard a/pmsapp]; erase x",
 	} {
-		got := ""
+		var steps []string
 		m := withFiles(t, func(program string, args []string) (string, error) {
-			got += fmt.Sprint(program, " ", args)
-			return "", nil
+			if program != "lvs" {
+				steps = append(steps, fmt.Sprint(program, " ", args))
+			}
+
+			return lvs, nil
 		})
+		erase := func(device string) error {
+			steps = append(steps, "erase "+filepath.Base(device))
+
+			return nil
+		}
+
 		for _, size := range []int64{-MinSize, 0, MinSize + 1, 3 * MinSize, 2 * MinSize} {
-			err := m.Make(t.Context(), Space{Path: "/dev/x", Name: "a", Kind: kind, Free: 2 * MinSize}, size)
+			err := m.Make(t.Context(), Space{Path: "/dev/x", Name: "a", Kind: kind, Free: 2 * MinSize}, size, erase)
 			if (err == nil) != (size == 2*MinSize) {
-				t.Errorf("%d bytes: %v", size, err)
+				t.Errorf("expected that only 2 GiB can be made, got for %d bytes: %v", size, err)
 			}
 		}
-		if got != want {
-			t.Errorf("%q, want %q", got, want)
+
+		if got := strings.Join(steps, "; "); got != want {
+			t.Errorf("expected %q, got %q", want, got)
 		}
 	}
 }

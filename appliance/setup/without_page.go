@@ -88,6 +88,22 @@ func (s Survey) addressesFor(p Plan) (others []string) {
 	return others
 }
 
+// CheckHome returns an error if a home address is not in the machine's network that has the virtual address. Without
+// such a network, only the running cluster can tell.
+func (s Survey) CheckHome(home, virtual string) error {
+	homeAddress, _ := netip.ParseAddr(home) // Other checks report addresses that are wrong.
+	virtualAddress, _ := netip.ParseAddr(virtual)
+
+	for _, a := range s.Addresses {
+		network, _ := netip.ParsePrefix(a.Network)
+		if network.Contains(virtualAddress) && !network.Contains(homeAddress) {
+			return fmt.Errorf("%s is not in %s, the network of the virtual address", home, network)
+		}
+	}
+
+	return nil
+}
+
 // Describe returns the lines that show a completed plan, and the findings about it.
 func (p Plan) Describe(found []check.Finding) []string {
 	role := "a storage node"

@@ -106,6 +106,10 @@ func (j *job) plan(first *machine) error {
 		}
 
 		if i < len(j.Home) {
+			if err := m.found.Survey.CheckHome(j.Home[i], j.Virtual); err != nil {
+				return fmt.Errorf("--home: %w", err)
+			}
+
 			lines = append(lines, "  home address: "+j.Home[i])
 		}
 

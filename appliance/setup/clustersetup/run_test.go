@@ -228,6 +228,22 @@ func TestNothingChangesIfThePlanIsRefused(t *testing.T) {
 	}
 }
 
+func TestHomeAddressInAnotherNetworkIsRefusedBeforeAnyChange(t *testing.T) {
+	for home, isRefused := range map[string]bool{"192.0.2.12": false, "198.51.100.12": true} {
+		m := newModel()
+		m.machines["b"].offer.Addresses = []setup.Address{{Address: "192.0.2.2", Network: "192.0.2.0/24"},
+			{Address: "198.51.100.2", Network: "198.51.100.0/24"}}
+
+		options := threeMachines("a", "b")
+		options.Home = []string{"192.0.2.11", home}
+
+		err := m.run(options, Admin{})
+		if (err != nil) != isRefused || (m.changes == 0) != isRefused {
+			t.Errorf("%s: expected a refusal: %t, got %v after %d changes", home, isRefused, err, m.changes)
+		}
+	}
+}
+
 func TestNothingChangesUntilTheAdminAgrees(t *testing.T) {
 	m, declined := newModel(), errors.New("no")
 

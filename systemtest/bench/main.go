@@ -36,6 +36,7 @@ var (
 	otherVersions = flag.String("beside", "",
 		"other versions of the program, separated by commas, in turn with -binary")
 	unencrypted = flag.Bool("plain", false, "also measure -binary without encryption between the replicas")
+	unbounded   = flag.Bool("unbounded", false, "also measure -binary on pools without a reserve and a size")
 	only        = flag.String("case", "", "only the cases whose names have this in them")
 	uncached    = flag.Bool("uncached", false, "measure reads from the disk, beside a plain file with direct I/O")
 	snapshots   = flag.Bool("snapshot", true, "give our LUNs a new snapshot before each case that writes")
@@ -100,12 +101,16 @@ const (
 type variant struct {
 	name, program string
 	isUnencrypted bool // the traffic between replicas is not encrypted
+	isUnbounded   bool // its pools have neither a reserve nor an automatic size
 }
 
 func variants() []variant {
 	all := []variant{{name: "pmsapp", program: *binary}}
 	if *unencrypted {
 		all = append(all, variant{name: "plain", program: *binary, isUnencrypted: true})
+	}
+	if *unbounded {
+		all = append(all, variant{name: "unbounded", program: *binary, isUnbounded: true})
 	}
 	for program := range strings.FieldsFuncSeq(*otherVersions, func(r rune) bool { return r == ',' }) {
 		all = append(all, variant{name: filepath.Base(program), program: program})

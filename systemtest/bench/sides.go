@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/systemtest/bench/load"
 	"github.com/pmsapp/pmsapp/systemtest/bench/measure"
@@ -84,6 +85,9 @@ func startOurs(ctx context.Context, v variant, dir string) (sides []*side, stop 
 	if err = c.Form(ctx); err == nil && v.isUnencrypted {
 		_, err = c.Client().EncryptTraffic(ctx, false)
 	}
+	if err == nil && v.isUnbounded {
+		err = removeBounds(ctx, c.Client())
+	}
 	if err == nil {
 		sides, err = makeLUNs(ctx, c, bin)
 	}
@@ -92,6 +96,29 @@ func startOurs(ctx context.Context, v variant, dir string) (sides []*side, stop 
 		return nil, nil, err
 	}
 	return sides, c.Close, nil
+}
+
+// removeBounds takes the default reserve from all pools, and with it their automatic sizes.
+func removeBounds(ctx context.Context, c *api.Client) error {
+	status, err := c.Status(ctx, false)
+	if err != nil {
+		return err
+	}
+
+	for _, node := range status.Nodes {
+		for _, pool := range node.Pools {
+			if pool.Bounds.Reserve == 0 {
+				return fmt.Errorf("%s has no reserve anyway: give -dir on the system's file system", pool.Path)
+			}
+
+			none := api.SetPoolBounds{Node: node.Name, Pool: pool.Path, Reserve: new(int64(0))}
+			if _, err := c.SetPoolBounds(ctx, none); err != nil {
+				return err
+			}
+		}
+	}
+
+	return nil
 }
 
 func makeLUNs(ctx context.Context, c *local.Cluster, program string) (sides []*side, err error) {

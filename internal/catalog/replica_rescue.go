@@ -9,7 +9,7 @@ import (
 )
 
 // This file is about replicas that are ahead: they are outside of the in-sync set, but have acknowledged writes that
-// the members lack. That happens if the members' disks were reverted to an earlier state (invariant 14;
+// the members lack. That happens if the members' disks were reverted to an earlier state (invariant 46;
 // docs/adr/the-better-copy.md).
 
 type (

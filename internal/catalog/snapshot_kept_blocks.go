@@ -10,7 +10,7 @@ import (
 )
 
 // This file is about the snapshots that keep a returning replica's version of blocks which no member can read
-// (invariant 14; docs/adr/lost-blocks.md).
+// (invariant 48; docs/adr/lost-blocks.md).
 
 // keptGrace is for how many seconds such a snapshot stays when it is no longer needed. The list of unreadable ranges
 // lags, so it may lack a range for a moment.

@@ -9,7 +9,7 @@ import (
 )
 
 // This file is about diverged replicas. After volume force has chosen one replica, another replica of the former
-// lineage may have writes that the chosen one lacks (invariant 14; replication/controller/DESIGN.md, "A replica that
+// lineage may have writes that the chosen one lacks (invariant 47; replication/controller/DESIGN.md, "A replica that
 // has diverged").
 
 // Adoption names the replica that `volume force` has chosen. It counts as part of the volume's present lineage,

@@ -13,7 +13,7 @@ import (
 
 // A replica outside of the in-sync set is ahead if it proves that the members have lost acknowledged writes: the
 // members' disks were reverted to an earlier state, and the volume was then served without this replica. Such a replica
-// is rescued before anything changes or deletes it: its content becomes a snapshot, and admins are told (invariant 14;
+// is rescued before anything changes or deletes it: its content becomes a snapshot, and admins are told (invariant 46;
 // DESIGN.md, "A replica that is ahead").
 
 // nextSeq returns the highest write-intent sequence number of any member, plus one.

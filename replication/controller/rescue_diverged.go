@@ -15,7 +15,7 @@ import (
 )
 
 // A replica of a former lineage has diverged if it may have acknowledged writes that were dropped when volume force
-// chose another replica. It is rescued like one that is ahead (invariant 14; DESIGN.md, "A replica that has diverged").
+// chose another replica. It is rescued like one that is ahead (invariant 47; DESIGN.md, "A replica that has diverged").
 
 // errLarger is the reason why a replica that is larger than its volume is not rescued. A snapshot cannot be larger than
 // its volume, so it would lack the writes at the end.

@@ -381,7 +381,7 @@ func TestJoinersVersionOutlastsAPassingFaultOfItsDisk(t *testing.T) {
 	})
 }
 
-// TestLostChecksumOfASuspectBlockIsNeverSilent has the limit of invariant 14: the member cannot tell this from rot.
+// TestLostChecksumOfASuspectBlockIsNeverSilent has the limit of invariant 49: the member cannot tell this from rot.
 func TestLostChecksumOfASuspectBlockIsNeverSilent(t *testing.T) {
 	runLost(t, "a crash with an active region", rotOptions{}, func(s *rotSite) {
 		s.cutPower(1)

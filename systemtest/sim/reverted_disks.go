@@ -196,7 +196,7 @@ func (c *Cluster) noteRescues() {
 			case b.Ahead && a == nil && v.Adopted.NextIntentSeq != 0:
 				c.noteDivergedRescue(vol, v, b.Pool)
 			case b.Ahead && a == nil:
-				c.fail("invariant 14: a false alarm: the replica of volume %d in pool %.4s is not ahead", vol, b.Pool)
+				c.fail("invariant 46: a false alarm: the replica of volume %d in pool %.4s is not ahead", vol, b.Pool)
 			case b.Ahead && !a.isRescued:
 				a.isRescued = true
 				c.checkRescued(v, b.Pool)
@@ -211,21 +211,21 @@ func (c *Cluster) checkFalseAlarm(e controller.LogEvent) {
 	isDiverged := e.Args.Case == event.Diverged || e.Args.Case == event.NotRescued
 
 	if e.Kind == event.VolumeStale && c.stats[statRevertedInEpoch] == 0 && !isDiverged {
-		c.fail("invariant 14: a false alarm: %s", e.Text())
+		c.fail("invariant 46: a false alarm: %s", e.Text())
 	}
 }
 
 func (c *Cluster) checkRescued(v *catalog.Volume, p ids.Pool) {
 	vol, list, events := c.volIndex(v.ID), c.committed.view.Snapshots[v.ID], c.committed.state.Events
 	if len(list) == 0 || len(events) == 0 || events[len(events)-1].Kind != string(event.VolumeStale) {
-		c.fail("invariant 14: a replica of volume %d was rescued without a snapshot or an event", vol)
+		c.fail("invariant 46: a replica of volume %d was rescued without a snapshot or an event", vol)
 		return
 	}
 	x := &list[len(list)-1]
 	r := c.replicaAt(catalog.Place{Pool: p}, vol)
 	if data, err := c.snapshotAt(x, p); err != nil ||
 		!bytes.Equal(data, r.contentAt(&simPoint{Size: x.Size})) {
-		c.fail("invariant 14: snapshot %s of volume %d is not the replica that was rescued (%v)", x.Name, vol, err)
+		c.fail("invariant 46: snapshot %s of volume %d is not the replica that was rescued (%v)", x.Name, vol, err)
 	}
 	c.stats[statRescued]++
 }
@@ -236,7 +236,7 @@ func (c *Cluster) checkUnrescued(p *simPool, cmd *peer.Command) {
 	a := c.reverts.ahead[replicaKey{p.id, vol}]
 	if a != nil && !a.isRescued && c.committedVolume(vol) != nil &&
 		(cmd.Kind.ChangesData() || cmd.Kind == peer.Reset || cmd.Kind == peer.Delete) {
-		c.fail("invariant 14: the replica of volume %d in pool %.4s is ahead, and is overwritten", vol, p.id)
+		c.fail("invariant 46: the replica of volume %d in pool %.4s is ahead, and is overwritten", vol, p.id)
 	}
 }
 
@@ -245,7 +245,7 @@ func (c *Cluster) checkCaughtUp(vol int, v *catalog.Volume, joined *simReplica) 
 	for _, p := range v.InSync {
 		r := c.replicaAt(p, vol)
 		if r != nil && joined.spec.Lineage == v.Lineage && r.seq < joined.durable && !c.isRevertedMember(p.Pool, vol) {
-			c.fail("invariant 14: a replica of volume %d joined that knows of mark %d, and %s has only %d", vol,
+			c.fail("invariant 46: a replica of volume %d joined that knows of mark %d, and %s has only %d", vol,
 				joined.durable, c.nameOf(p.Node), r.seq)
 		}
 	}

@@ -25,7 +25,7 @@ const (
 	statRevertedRefused   = "reverted replicas that were not readmitted after staggered power cuts"
 )
 
-// unnoticedNumbers is how many sequence numbers a reverted disk may lose without an event (invariant 14).
+// unnoticedNumbers is how many sequence numbers a reverted disk may lose without an event (invariant 49).
 const unnoticedNumbers = 2
 
 // cutPowerAfterResync is a last fault, when everything is in sync and quiet. A member of volume 0 misses a write, and
@@ -164,7 +164,7 @@ func (c *Cluster) cutAndRevertInTurn(first, second *node) error {
 	c.w.RunUntil(c.w.Now()+5*time.Second, c.never)
 
 	if c.isServedAloneAfterStart(first) {
-		return fmt.Errorf("invariant 14: %s is readmitted, although it has lost the writes of %d numbers",
+		return fmt.Errorf("invariant 49: %s is readmitted, although it has lost the writes of %d numbers",
 			c.hostName(first.host), unnoticedNumbers+1)
 	}
 	c.stats[statRevertedRefused]++

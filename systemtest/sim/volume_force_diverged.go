@@ -12,7 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
-// This file checks that no diverged replica is overwritten before its rescue (invariant 14). It compares the blocks of
+// This file checks that no diverged replica is overwritten before its rescue (invariant 47). It compares the blocks of
 // the replicas with the acknowledged writes, and does not rely on the write-intent bitmaps.
 
 // Forcing runs must find these planted faults.
@@ -139,13 +139,13 @@ func (c *Cluster) noteDivergedRescue(vol int, v *catalog.Volume, p ids.Pool) {
 		data, err := c.snapshotAt(&x, p)
 		return err == nil && bytes.Equal(data, content)
 	}) {
-		c.fail("invariant 14: no snapshot of volume %d has the content of the replica that was rescued", vol)
+		c.fail("invariant 47: no snapshot of volume %d has the content of the replica that was rescued", vol)
 	}
 	// The leader judges by the report of its fence, and cannot know what a server has written to the replica since.
 	if a := f.adopted; a != nil && v.Adopted.NextIntentSeq > 1 && r.spec.Lineage == v.Adopted.Previous &&
 		!v.Adopted.Unrelated && r.seq < min(a.durable, a.seq, a.fencedSeq) &&
 		slices.Contains(r.inSyncRecord().Pools(), v.Adopted.Pool) {
-		c.fail("invariant 14: a false alarm: the replica of volume %d in pool %.4s is only older", vol, p)
+		c.fail("invariant 47: a false alarm: the replica of volume %d in pool %.4s is only older", vol, p)
 	}
 }
 
@@ -168,7 +168,7 @@ func (c *Cluster) checkDiverged(p *simPool, cmd *peer.Command) {
 	case isRescued:
 		c.stats[statDiverged]++
 	default:
-		c.fail("invariant 14: the replica of volume %d in pool %.4s has %v, which the adopted one lacks, and is "+
+		c.fail("invariant 47: the replica of volume %d in pool %.4s has %v, which the adopted one lacks, and is "+
 			"overwritten (marks up to %d, next mark %d)", vol, p.id, o, r.seq, v.Adopted.NextIntentSeq)
 	}
 }

@@ -143,6 +143,8 @@ func TestRecoveryNeverDestroysTheLastCopy(t *testing.T) {
 
 	for _, row := range turn.Pick(t, allRows(), rowsPerTurn) {
 		t.Run(row.procedure.name+"/"+string(row.fault), func(t *testing.T) {
+			t.Parallel()
+
 			r := newTrial(t, row)
 			row.procedure.run(r)
 			r.expectRecovered()

@@ -20,7 +20,7 @@
 //	search*.js           the search for subjects, actions, pages and the manual
 //	node*.js, pool*.js   the list of nodes and pools, and the page of each
 //	pool_titles.js       what a pool is called, as in the headline
-//	form.js              forms and confirmation dialogs; rules.js validates input
+//	form.js              forms and confirmation dialogs, which change only what was edited; rules.js validates input
 //	bulk_action.js       the confirmation dialog for a change of many items, with a result for each
 //	roles.js             who is logged in, and what that role may do, by the generated call_roles.js
 //	access.js            which hosts may use a volume; sessions.js shows which ones are connected

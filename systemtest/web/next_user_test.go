@@ -61,7 +61,7 @@ func TestNextUserFindsNothingOfTheFormerOne(t *testing.T) {
 
 	expire := func(b *browser) {
 		s.Run("user sessions anna --end")
-		b.sees("Your session has expired.")
+		b.sees("Your session has expired, or was ended.")
 	}
 
 	for name, leave := range map[string]func(*browser){

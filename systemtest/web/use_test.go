@@ -167,7 +167,7 @@ func TestUse(t *testing.T) {
 		headers: {'Idempotency-Key': 'the end of a session'}}).then(r => { if (!r.ok) throw r.status })`,
 		chromedp.EvalAwaitPromise))
 	b.press("Add host")
-	b.sees("Your session has expired.")
+	b.sees("Your session has expired, or was ended.")
 	b.until("watching for a close", `(document.addEventListener('close', () => window.hasClosed = true, true), true)`)
 	b.keys(strings.Repeat(kb.Escape, 3)) // A browser lets the page cancel only the first.
 	b.until("that no dialog was closed, even for a moment", `!window.hasClosed`)

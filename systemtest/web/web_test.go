@@ -163,7 +163,7 @@ func TestPage(t *testing.T) {
 	b.do("ending the session", chromedp.Evaluate[chromedp.Void](`fetch('/session', {method: 'DELETE'})`,
 		chromedp.EvalAwaitPromise))
 	b.press("Create volume")
-	b.sees("Your session has expired.")
+	b.sees("Your session has expired, or was ended.")
 	b.types("Password or token", strings.TrimSpace(string(token)))
 	b.press("Log in")
 	b.until("the question to go", `!document.querySelector('dialog.over')`)

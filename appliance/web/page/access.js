@@ -4,7 +4,7 @@ import { path } from './api.js'
 import { want } from './store.js'
 import { and, initiatorsIn, shell } from './format.js'
 import { press, table } from './parts.js'
-import { asks, form, sure } from './form.js'
+import { asks, editing, form, sure } from './form.js'
 import * as rules from './rules.js'
 import { setUpButton } from './host_script.js'
 import { addressField, addressFlags, addressesOf, from } from './source_addresses.js'
@@ -54,6 +54,9 @@ const others = v => v.initiators.filter(i => !v.hosts?.includes(hostOf(i)))
  */
 const hasOwnRule = v => v.access !== 'none' && (!v.hosts?.length || others(v).length > 0)
 
+/** @param {Values} v */
+const admitsSeveral = v => v.access === 'all' || (v.hosts?.length ?? 0) + others(v).length > 1
+
 /**
  * accessFields are the fields that say which hosts may use a volume. lun is the present export, if there is one.
  * mayNone allows the answer that no host may use it yet, which is only for new volumes. An empty list of hosts is an
@@ -70,7 +73,7 @@ export function accessFields({ lun, mayNone }) {
       value: own.initiators.join('\n'),
       check: (list, v) => list.length || v.hosts?.length ? rules.initiators(list) : 'Name at least one host. To let everybody in, choose "Every host in the network".',
       hint: initiatorsHint },
-    { name: 'shared', type: 'note', label: sharingAdvice, when: v => some(v) && v.hosts?.length > 1 && !v.read_only },
+    { name: 'shared', type: 'note', label: sharingAdvice, when: v => admitsSeveral(v) && !v.read_only },
     { name: 'known', type: 'note', label: 'One of these initiators belongs to a known host. Tick that host, so that its CHAP secret and addresses hold.',
       when: v => others(v).some(hostOf) },
     ...lun || !hosts.length ? [] : [{ name: 'own_target', label: 'Give it a target of its own', type: 'check', when: v => some(v) && !hasOwnRule(v),
@@ -178,6 +181,12 @@ export const mayGet = (v, host) => !hostsOf(v).some(m => m.host === host) && !(v
 
 export const sharingAdvice = 'Several hosts can then use this volume. Share it between hosts only with a cluster file system, such as VMFS, or with LVM of one Proxmox cluster. Otherwise they corrupt its data.'
 
+/**
+ * hasSeveralHosts tells whether more than one host or initiator may use a volume.
+ * @param {import('../api_types.js').Volume} v
+ */
+export const hasSeveralHosts = v => scriptHosts(v).length > 1 || v.lun?.initiators.length === 0
+
 /** @type {(v: import('../api_types.js').Volume, names: string[]) => void} */
 const addHosts = (v, names) => sure(`Add a host to ${v.name}`, sharingAdvice, {
   key: `add-hosts-${v.id}`, button: 'Add host', danger: false, fields: [
@@ -191,13 +200,14 @@ const addHosts = (v, names) => sure(`Add a host to ${v.name}`, sharingAdvice, {
 const writingButton = (v, m) => !v.lun?.read_only && asks({
   text: m.read_only ? 'Allow writes' : 'Make read-only', key: `writing-${v.id}-${m.host}`,
   title: m.read_only ? `Let ${m.host} write to ${v.name}` : `Make ${v.name} read-only for ${m.host}`,
-  says: m.read_only ? 'The host may have to rescan before it writes.' : 'The host logs in again by itself. Its guests then get I/O errors when they write to this disk.',
+  says: m.read_only ? ['The host may have to rescan before it writes.', ...hasSeveralHosts(v) ? [sharingAdvice] : []]
+    : 'The host logs in again by itself. Its guests then get I/O errors when they write to this disk.',
   change: { path: '/v1/maps', body: { volume: v.name, host: m.host, change: true, read_only: !m.read_only } },
   cli: `${mapLine(v.name, { hosts: [m.host], read_only: !m.read_only })} --change` })
 
 const change = v => sure(`Change access to ${v.name}`,
   'Connected hosts log in again by themselves, which takes a moment. A host that you leave out loses the disk at once, and its guests get I/O errors.',
-  exporting(v))
+  editing(exporting, v, '/v1/status', s => s.volumes.find(x => x.id === v.id && x.lun)))
 
 const loss = 'Hosts that use it lose this disk at once, and their guests get I/O errors. The data stays.'
 

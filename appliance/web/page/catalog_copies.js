@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { want } from './store.js'
 import { and, shell, time } from './format.js'
 import { badge, hintLine, part, press, table } from './parts.js'
-import { asks, sure } from './form.js'
+import { asks, editing, sure } from './form.js'
 import { opens } from './guide_links.js'
 import { caFields, secretField } from './repository_forms.js'
 
@@ -19,8 +19,18 @@ export const catalogCopies = () => part('Daily backups of the catalog', want('/v
 /** @param {NodeCatalogCopies} n */
 const placesOf = n => [n.server ?? [], n.directory ?? []].flat()
 
+/**
+ * describePlaces says where a node copies its own backups. A server gets only those of the leader.
+ * @param {NodeCatalogCopies} n
+ */
+function describePlaces(n) {
+  if (!n.server || n.node === want('/v1/status')?.leader) return and(placesOf(n)) || 'nowhere'
+
+  return [n.directory ?? 'nowhere', hintLine(`Only the leader sends its backups to ${n.server}.`)]
+}
+
 /** @param {NodeCatalogCopies} n */
-const rowOf = n => ({ key: n.node, cells: [n.node, n.newest ? time(n.newest) : 'none yet', and(placesOf(n)) || 'nowhere',
+const rowOf = n => ({ key: n.node, cells: [n.node, n.newest ? time(n.newest) : 'none yet', describePlaces(n),
   n.fault ? [badge('bad', 'needs attention'), hintLine(n.fault)] : badge('good', 'no fault')] })
 
 /** @param {CatalogCopies} copies */
@@ -35,7 +45,11 @@ const actionsOf = copies => [
     change: { method: 'DELETE', path: '/v1/catalog/copies?reset=true' }, cli: 'pmsapp catalog copies reset' })]
 
 /** @param {NodeCatalogCopies} now */
-const openCopiesForm = now => sure('Copy the backups', "The backups have the cluster's settings and the names of files, so choose a place that nobody else can read.", {
+const openCopiesForm = now => sure('Copy the backups', "The backups have the cluster's settings and the names of files, so choose a place that nobody else can read.",
+  editing(copiesForm, now, '/v1/catalog/copies', (/** @type {CatalogCopies} */ copies) => copies.nodes[0]))
+
+/** @param {NodeCatalogCopies} now */
+const copiesForm = now => ({
   key: 'catalog-copies', button: 'Try and save', danger: false,
   fields: [
     { name: 'url', label: 'WebDAV server', optional: true,

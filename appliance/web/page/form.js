@@ -1,6 +1,6 @@
 // Forms, each of which makes one change, and questions before a change that cannot be undone.
 import { h } from './dom.js'
-import { Refused, change, id, once } from './api.js'
+import { Refused, change, get, id, once } from './api.js'
 import { runnable, sizeAsRead, wordsIn } from './format.js'
 import { known, refresh } from './store.js'
 import { callOf } from './roles.js'
@@ -34,6 +34,7 @@ import { withControls } from './guide_links.js'
  *   form stays open. With `once`, it is also called if there was no answer.
  * - gone() is called if there is nothing to change. It tells whether an earlier call, whose answer was lost, has made
  *   the change.
+ * - reread() promises the same form for the present state of what it changes: see editing.
  * - ready is a promise. Nothing can be sent before it is settled, and then it is decided anew which fields are shown.
  */
 export function form(f) {
@@ -56,6 +57,7 @@ export function form(f) {
   for (const x of fields) {
     inputs[x.name] = control(x, `${key}-${x.name}`)
     rows[x.name] = row(x, inputs[x.name], `${key}-${x.name}`)
+    noteStart(x, inputs[x.name])
     inputs[x.name].oninput = () => {
       // Radio buttons decide which fields count, so they do not change under a user who has begun to type.
       for (const y of fields) inputs[y.name].touched ||= y === x || y.type === 'radios'
@@ -75,6 +77,7 @@ export function form(f) {
   }
   e.fields = fields
   e.values = read
+  e.rereads = !!f.reread
   e.follow = newer => {
     for (const x of fields) follow(x, newer.fields.find(y => y.name === x.name), inputs[x.name])
     retell()
@@ -84,23 +87,27 @@ export function form(f) {
     ev.preventDefault()
     if (submit.disabled) return
     said.replaceChildren()
-    const values = read()
+    let values = read()
     if (!right(fields, inputs, values)) return
     submit.disabled = true
     try {
-      const effects = await f.effects?.(values) ?? []
+      const current = f.reread ? await f.reread() : f
+      if (f.reread) values = withEdits(current.fields, editsOf(fields, inputs, values))
+
+      const effects = await current.effects?.(values) ?? []
       if (effects.length && agreed !== effects.join()) {
         agreed = effects.join()
         said.replaceChildren(...effects.map(text => h('p', { class: 'error' }, withLinks(text))), h('p', {}, `Nothing was changed yet. Press "${button}" again to continue.`))
         return
       }
-      const answer = f.run ? await f.run(values) : await makeAll(f, f.send(values), text => said.replaceChildren(h('p', {}, text)))
+      const answer = f.run ? await current.run(values) : await makeAll(f, current.send(values), text => said.replaceChildren(h('p', {}, text)))
       const more = (answer || f.once) && f.left?.(answer)
       if (more) {
         said.replaceChildren(h('p', {}, more))
         return
       }
       said.replaceChildren(h('p', { class: 'done' }, 'Done.'))
+      for (const x of fields) noteStart(x, inputs[x.name])
       await refresh()
       e.dispatchEvent(new Event('done'))
       f.done?.(answer, values)
@@ -111,7 +118,8 @@ export function form(f) {
       const more = await f.more?.(err, values) ?? ''
       const input = inputs[fields.find(x => (x.sentAs ?? x.name) === err.field && shows(x, values))?.name]
       if (input?.wrong) {
-        tell(input, asSentences(err.message, err.hint, more))
+        // The node's hint for a taken name is about commands and their options.
+        tell(input, asSentences(err.message, err.reason === 'name-taken' ? 'Type another name here.' : err.hint, more))
         input.focus()
         said.replaceChildren()
       } else {
@@ -125,6 +133,64 @@ export function form(f) {
   }
   retell()
   return e
+}
+
+/**
+ * editing describes a form that changes several values or a list of something that exists. Most calls replace all of
+ * them. So the form reads the thing again before it sends, and changes only what its user has edited. If the thing is
+ * gone, the node says so.
+ * @template T
+ * @param {(thing: T) => any} describe  returns the description of the form, as form takes it
+ * @param {T} shown  the thing as it is when the form opens
+ * @param {string} path  of the call that reads it
+ * @param {(answer: any) => T | undefined | false} [find]  returns it from the answer, if that has more
+ */
+export const editing = (describe, shown, path, find = answer => answer) =>
+  ({ ...describe(shown), reread: async () => describe(find(await get(path)) || shown) })
+
+/** noteStart remembers the value of a field from which its user begins to edit. */
+function noteStart(x, input) {
+  if (x.type !== 'note') Object.assign(input, { before: value(x, input), isEdited: false })
+}
+
+/**
+ * editsOf returns what the user has edited, as {before, after} by the names of the fields. An edit that was sent stays
+ * one when the user takes it back, because the change may have been made although the form showed an error.
+ */
+function editsOf(fields, inputs, values) {
+  const edits = new Map()
+  for (const x of fields.filter(x => x.type !== 'note' && shows(x, values))) {
+    const input = inputs[x.name]
+    input.isEdited ||= JSON.stringify(values[x.name]) !== JSON.stringify(input.before)
+    if (input.isEdited) edits.set(x.name, { before: input.before, after: values[x.name] })
+  }
+
+  return edits
+}
+
+/** withEdits returns the values that some fields begin with, changed by the edits. It fails if they do not fit. */
+function withEdits(fields, edits) {
+  const inputs = fields.filter(x => x.type !== 'note'), values = {}
+  for (const x of inputs) {
+    // A list of ticks may name something that is too new to have a box.
+    const present = x.type === 'ticks' ? x.value ?? [] : value(x, control(x, ''))
+    values[x.name] = shows(x, values) ? edited(present, edits.get(x.name)) : nothing(x)
+  }
+
+  if (inputs.some(x => shows(x, values) ? faultOf(x, values) : edits.has(x.name))) {
+    throw new Refused(409, { message: 'Somebody else has changed this meanwhile, so nothing was saved.', hint: 'Close the form, and open it again.' })
+  }
+
+  return values
+}
+
+/** edited applies an edit to a value. A list loses and gets only the entries that the user has removed and added. */
+function edited(present, edit) {
+  if (!edit) return present
+  if (!Array.isArray(present)) return edit.after
+
+  const kept = present.filter(entry => edit.after.includes(entry) || !edit.before.includes(entry))
+  return [...new Set([...kept, ...edit.after.filter(entry => !edit.before.includes(entry))])]
 }
 
 /**
@@ -161,6 +227,7 @@ function follow(x, newer, input) {
   input.replaceChildren(...control({ ...x, options: [...x.options, ...gone], value: now }, input.id).childNodes)
   if (focused !== false) [...input.querySelectorAll('input')].find(i => i.value === focused)?.focus()
   if (x.type === 'select') input.selectedIndex = Math.max(0, [...input.options].findIndex(o => o.value === now))
+  if (!input.touched) noteStart(x, input)
 }
 
 /** makeAll sends the changes of a form in turn, and returns the last answer. */
@@ -195,13 +262,20 @@ function right(fields, inputs, values) {
   let first = null
   for (const x of fields) {
     if (x.type === 'note' || !shows(x, values)) continue
-    const wrong = !x.optional && values[x.name] === '' ? x.type === 'radios' ? 'Choose one of these.' : 'This field is required.' : x.check?.(values[x.name], values) ?? ''
+    const wrong = faultOf(x, values)
     tell(inputs[x.name], wrong)
     if (wrong) first ??= inputs[x.name]
   }
   const target = first?.querySelector('input') ?? first
   target?.focus()
   return !first
+}
+
+/** faultOf returns what is wrong with the value of a field, or ''. */
+function faultOf(x, values) {
+  if (x.optional || values[x.name] !== '') return x.check?.(values[x.name], values) ?? ''
+
+  return x.type === 'radios' ? 'Choose one of these.' : 'This field is required.'
 }
 
 /** row shows a field with its label, its hint, and room for what is wrong with it. */

@@ -11,6 +11,7 @@ import { meter } from './widgets.js'
 import { manualSteps } from './guide.js'
 import { opens } from './guide_links.js'
 import { ownerKnows, systemOf, volumeHref } from './volume_owners.js'
+import { changePoolBounds } from './pool_bounds.js'
 import { volumesOn } from './pool_titles.js'
 import { mayDeleteForGood } from './roles.js'
 
@@ -32,13 +33,13 @@ export function spaceOptions(s, { node, pool }) {
   return [p.size > 0 && h('div', { class: 'advance' }, meter('Used space', 1 - p.free / p.size, p.free < p.size / 10 ? 'bad' : ''), `${bytes(p.free)} free of ${bytes(p.size)}`),
     way('Purge deleted volumes', trashTable(p)),
     way('Delete snapshots', snapshotTable(held)),
-    way('Add space', h('p', { class: 'row' }, opens('Add a disk…', 'add-disk', { node: p.node }),
+    way('Add space', h('p', { class: 'row' }, !!p.bounds?.size && changePoolBounds(p.node, p), opens('Add a disk…', 'add-disk', { node: p.node }),
       opens('Replace by a larger disk…', 'replace-disk', { node: p.node, pool: p.path }))),
     way('Move a volume to another pool', held.length > 0 && table('The largest volumes', ['Volume', 'Used', 'Snapshots', ''], largest(held, v => v.used).map(v => ({ key: v.id,
       cells: [h('a', { href: volumeHref(v) }, v.name), bytesIf(v.used), v.snapshots ? bytes(v.snapshots) : '', opens('Move…', 'move-replica', { volume: v.name, from: p.node })] })), '')),
     way('Other ways', manualSteps([['Delete files in shares, or let Linux guests discard unused blocks. That frees only what no snapshot holds:', 'fstrim -a'],
       'If the pool is a directory, delete the other files in its file system.',
-      'Make the device or the file system of the pool larger. The pool grows by itself.']))]
+      `Make the device or the file system of the pool larger. The pool grows by itself${p.bounds?.size ? `, but not beyond its size of ${bytes(p.bounds.size)}` : ''}.`]))]
 }
 
 /** @param {Pool} p */

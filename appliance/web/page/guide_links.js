@@ -204,6 +204,6 @@ export function withControls(message = '') {
   const others = new Map(named.filter(place => place.href !== location.hash).map(place => [place.href, place.name]))
   if (!others.size) return withLinks(message)
 
-  const links = [...others].map(([href, name], i) => [i > 0 && ', ', h('a', { href }, name)])
+  const links = [...others].map(([href, name], i) => [i > 0 && ', ', /^#\/(volumes|shares)\//.test(href) && 'the page of ', h('a', { href }, name)])
   return h('span', {}, withLinks(message), ' In the web interface: ', links, '.')
 }

@@ -5,7 +5,7 @@ import { change } from './api.js'
 import { known, redraw } from './store.js'
 import { bytes, count, shell, span, time } from './format.js'
 import { capital, copyButton, listing, smallButton } from './parts.js'
-import { form, typed } from './form.js'
+import { editing, form, typed } from './form.js'
 import { stats } from './widgets.js'
 import { manualSteps, note, waitingNote } from './guide.js'
 import { saveChoicesWhenDone } from './guide_links.js'
@@ -42,7 +42,7 @@ const intervals = [1, 5, 15, 60, 240, 1440].map(minutes => [String(60 * minutes)
 /** @param {Pair} p */
 function inviteForm(p) {
   const saveStep = saveChoicesWhenDone(() => ({ invited: '1' })), now = String(p.every_seconds ?? 900)
-  return form({
+  return {
     key: 'standby-invite', button: 'Make the invitation',
     fields: [{ name: 'every', label: 'Interval', type: 'select', value: now, options: intervals.some(([s]) => s === now) ? intervals : [[now, span(Number(now))], ...intervals],
       hint: 'A failover loses the writes of about this time.' },
@@ -57,7 +57,7 @@ function inviteForm(p) {
       saveStep(invitation, {})
       setSecrets({ invitation })
     },
-  })
+  }
 }
 
 /** @param {Invitation} g */
@@ -79,7 +79,7 @@ export function inviteSteps(p, { invited }, there) {
     { title: 'Make an invitation', done: !!invitation || isPaired,
       says: h('p', {}, 'The sites must reach each other at port 7443, through ', manualLink('STANDBY#a-vpn-with-wireguard', 'a VPN'), '.'),
       body: () => ['standby', 'promoting', 'demoted', 'unconfirmed'].includes(p.role) ? note('busy', 'Only a site that serves its volumes can invite a standby.')
-        : [p.role === 'invited' && note('busy', 'An invitation is waiting to be used. A new one replaces it.'), inviteForm(p)] },
+        : [p.role === 'invited' && note('busy', 'An invitation is waiting to be used. A new one replaces it.'), form(editing(inviteForm, p, '/v1/status', s => s.standby))] },
     { title: 'Enter it at the other site', done: isPaired && `${peerOf(p)} is the standby.`, body: () => invitation && showInvitation(invitation),
       says: `In its web interface, open Protection, Standby site, "${there}".` },
     firstCopyStep(p, isPaired)]
@@ -92,11 +92,14 @@ const pairRequest = f => ({ token: f.token, limit: limitOf(f), addresses: f.addr
 const pairCommand = f => `pmsapp standby pair${limitFlag(f)}${addressFlags(f)}`
 
 /**
- * previewPairing asks what pairing would do. An error about the invitation belongs to the field that has its token.
+ * previewPairing asks what pairing would do. An error about the invitation belongs to the field that has its token, and
+ * so does one about addresses that only the invitation has.
  * @param {Values} f
  */
 const previewPairing = f => change('POST', '/v1/standby/pair', { ...pairRequest(f), dry_run: true }).catch(e => {
-  throw e.field === 'invitation' ? Object.assign(e, { field: 'token' }) : e
+  const isInvitation = e.field === 'invitation' || (e.field === 'addresses' && !f.addresses.length)
+
+  throw isInvitation ? Object.assign(e, { field: 'token' }) : e
 })
 
 /** @param {Pair} p */

@@ -2,7 +2,7 @@
 // The question that the page asks when the leader has refused a change for its harms.
 import { h } from './dom.js'
 
-/** @typedef {{kind: string, text: string}} Harm */
+/** @typedef {{kind: string, text: string, initiators?: string[]}} Harm */
 
 /**
  * confirmHarms shows the harms of a change, and tells whether the user accepts them. The focus is on Cancel, so that
@@ -14,6 +14,7 @@ export const confirmHarms = harms => new Promise(resolve => {
   const dialog = h('dialog', { 'aria-label': title, class: 'harms' },
     h('h2', {}, title),
     harms.map(harm => h('p', { class: 'error' }, `Warning: ${harm.text}.`)),
+    harms.some(harm => harm.initiators) && h('p', {}, 'In the form, these are the fields "Addresses" and "CHAP user".'),
     h('p', {}, 'Nothing was changed yet.'),
     h('div', { class: 'end' },
       h('button', { type: 'button', class: 'danger', onclick: () => dialog.close('accepted') }, 'Go on all the same'),

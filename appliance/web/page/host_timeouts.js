@@ -65,6 +65,21 @@ const hostFields = names => [
   { name: 'initiator', sentAs: 'host', label: 'Initiator', hint: 'Its iSCSI name.', when: (/** @type {Values} */ f) => f.host === another },
 ]
 
+/** @param {Tunables} t */
+const hostsWithTimeouts = t => [...new Set(t.timeouts.flatMap(x => x.host ?? []))]
+
+/** @type {(t: Tunables, host: string) => string} */
+const describeTimeouts = (t, host) => t.timeouts.filter(x => x.host === host).map(x => `${labelOf(x)} ${x.value}`).join(', ')
+
+/**
+ * ownTimeoutNotes say which values the chosen host has already.
+ * @param {Tunables} t
+ */
+const ownTimeoutNotes = t => hostsWithTimeouts(t).map(host => ({
+  name: `own-${host}`, type: 'note', when: (/** @type {Values} */ f) => [f.host, f.initiator].includes(host),
+  label: `${host} has these timeouts, which an empty field keeps: ${describeTimeouts(t, host)}.`,
+}))
+
 /**
  * timeoutsForm sets the timeouts of a host. If that is not given, the form offers the names. A value that the user
  * empties is reset.
@@ -101,7 +116,7 @@ function timeoutsForm(t, names, host) {
 
   return form({
     key: `host-timeouts-${host ?? ''}`, button: 'Save', done: mentionHosts, cli: commandOf,
-    fields: [...(host ? [] : hostFields(names)), ...timeoutFields],
+    fields: [...(host ? [] : [...hostFields(names), ...ownTimeoutNotes(t)]), ...timeoutFields],
     send: (/** @type {Values} */ f) => ({ path: '/v1/tunables', body: changeOf(f) }),
   })
 }
@@ -116,10 +131,9 @@ const resetButton = host => asks({
 
 /** @type {(t: Tunables, host: string) => object} */
 function rowOf(t, host) {
-  const values = t.timeouts.filter(x => x.host === host).map(x => `${labelOf(x)} ${x.value}`)
   const changeButton = dialogButton(`Change the timeouts of ${host}`, () => timeoutsForm(t, [], host), { text: 'Change', call })
 
-  return { key: host, cells: [host, values.join(', '), h('div', { class: 'row' }, changeButton, resetButton(host))] }
+  return { key: host, cells: [host, describeTimeouts(t, host), h('div', { class: 'row' }, changeButton, resetButton(host))] }
 }
 
 /** hostTimeouts lists the hosts that have timeouts of their own. */
@@ -127,7 +141,7 @@ export function hostTimeouts() {
   const names = choices()
 
   return part('Timeouts of single hosts', want('/v1/tunables'), (/** @type {Tunables} */ t) => {
-    const hosts = [...new Set(t.timeouts.flatMap(x => x.host ?? []))]
+    const hosts = hostsWithTimeouts(t)
 
     return [
       table('Timeouts of single hosts', ['Host', 'Timeouts', ''], hosts.map(host => rowOf(t, host)), 'All hosts have the same timeouts.'),

@@ -5,7 +5,7 @@ import { want } from './store.js'
 import { ago, count, initiatorsIn, shell } from './format.js'
 import { listing, loading, press, table, trouble } from './parts.js'
 import { primary, withSign } from './widgets.js'
-import { asks, form, sure } from './form.js'
+import { asks, editing, form, sure } from './form.js'
 import * as rules from './rules.js'
 import { chapFields, initiatorsHint, mapCall, mapLine, mayGet, sharingAdvice, stillReserved } from './access.js'
 import { addressField, addressFlags, addressesOf, groups, hostAddresses } from './source_addresses.js'
@@ -52,19 +52,22 @@ const adding = {
 }
 
 /** @param {import('../api_types.js').Host} host */
-function changeLogin(host) {
+const changeLogin = host => sure(`Initiators and CHAP of ${host.name}`, ['The host keeps its volumes. An initiator that you leave out loses them at once, and another CHAP user ends all sessions.',
+  'A new secret ends no session. Give it to the host at once, which needs it at its next login and after a failover.'],
+editing(loginForm, host, '/v1/hosts', all => all.find(x => x.name === host.name)))
+
+/** @param {import('../api_types.js').Host} host */
+function loginForm(host) {
   const isOff = f => !!host.chap_user && !f.chap_user
-  // An unchanged list is not sent, because it would undo what another admin has changed meanwhile.
   const changedIQNs = f => f.iqns.join() === host.iqns.join() ? undefined : f.iqns
 
-  sure(`Initiators and CHAP of ${host.name}`, ['The host keeps its volumes. An initiator that you leave out loses them at once, and another CHAP user ends all sessions.',
-    'A new secret ends no session. Give it to the host at once, which needs it at its next login and after a failover.'], {
+  return {
     key: `host-login-${host.name}`, button: 'Change host', fields: [initiatorsField(host.iqns), ...chapFields(host.chap_user, () => true)],
     send: f => ({ path: path('hosts', host.name, 'login'),
       body: { iqns: changedIQNs(f), ...f.chap_secret ? { chap_user: f.chap_user, chap_secret: f.chap_secret } : {}, ...isOff(f) ? { no_chap: true } : {} } }),
     cli: f => `pmsapp host set ${shell(host.name)}${(changedIQNs(f) ?? []).map(i => ` --iqn ${shell(i)}`).join('')}` +
       (f.chap_secret ? ` --chap-user ${shell(f.chap_user)}` : isOff(f) ? ' --no-chap' : ''),
-  })
+  }
 }
 
 /**

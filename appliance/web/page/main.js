@@ -104,7 +104,7 @@ function again() {
     dialog.remove()
     bringBack()
     start(who, draw)
-  }, 'Your session has expired. Log in again to continue. What you have typed is kept for you alone.'))
+  }, 'Your session has expired, or was ended. Log in again to continue. What you have typed is kept for you alone.'))
   const bringBack = putAside(dialog)
   showUntilRemoved(dialog)
 }

@@ -5,7 +5,7 @@ import { get, path } from './api.js'
 import { want } from './store.js'
 import { ago, count, inDays, shell } from './format.js'
 import { part, press } from './parts.js'
-import { form, sure } from './form.js'
+import { editing, form, sure } from './form.js'
 import { dialogButton } from './dialog.js'
 
 /** @import { Values } from './guide.js' */
@@ -14,14 +14,14 @@ import { dialogButton } from './dialog.js'
 export function rights() {
   return part('Operators and plugins', want('/v1/rules'), (/** @type {{delete_for_good: string, lock_days: number}} */ now) => [
     h('p', {}, `They may ${now.delete_for_good === 'admins' ? 'not ' : ''}delete volumes and backups permanently. They may lock a snapshot for up to ${count(now.lock_days, 'day')}.`),
-    dialogButton('Change what they may do', () => form({
+    dialogButton('Change what they may do', () => form(editing(rules => ({
       key: 'rights', button: 'Save', fields: [
-        { name: 'delete_for_good', label: 'Who may delete permanently', type: 'select', value: now.delete_for_good, options: [['admins', 'Only admins'], ['operators', 'Operators and plugins, too']] },
-        { name: 'lock_days', label: 'Longest lock, in days', value: String(now.lock_days), read: inDays,
+        { name: 'delete_for_good', label: 'Who may delete permanently', type: 'select', value: rules.delete_for_good, options: [['admins', 'Only admins'], ['operators', 'Operators and plugins, too']] },
+        { name: 'lock_days', label: 'Longest lock, in days', value: String(rules.lock_days), read: inDays,
           check: (/** @type {string} */ x) => /^\d+$/.test(x) && Number(x) >= 1 && Number(x) <= 36500 ? '' : 'Type a number from 1 to 36500.' }],
       send: (/** @type {Values} */ f) => ({ path: '/v1/rules', body: { ...f, lock_days: Number(f.lock_days) } }),
       cli: (/** @type {Values} */ f) => `pmsapp user rules --permanent-delete ${f.delete_for_good} --lock-days ${shell(f.lock_days || 'DAYS')}`,
-    }), { call: 'POST /v1/rules' })])
+    }), now, '/v1/rules')), { call: 'POST /v1/rules' })])
 }
 
 /**

@@ -5,7 +5,7 @@ import { Refused, change, get, path } from './api.js'
 import { want } from './store.js'
 import { base64, count, freeName, shell } from './format.js'
 import { badge, hintLine, part, press, table, trouble } from './parts.js'
-import { asks, notice, sure } from './form.js'
+import { asks, editing, notice, sure } from './form.js'
 import { caFields, secretField } from './repository_forms.js'
 import { rowActions } from './menu.js'
 
@@ -44,8 +44,11 @@ export const testReceiver = name => asks({ text: 'Send test', key: `test-${name}
  * @type {(name?: string, proposed?: Receiver) => any}
  */
 export const editReceiver = (name, proposed) => press(name ? 'Change…' : 'Add a receiver…', () => get('/v1/notify').then((/** @type {Receiver[]} */ all) => {
-  const r = all.find(x => x.name === name)
-  openReceiverForm(r && { ...r, ...proposed }, all.map(x => x.name))
+  const find = (/** @type {Receiver[]} */ list) => list.filter(x => x.name === name).map(x => ({ ...x, ...proposed })).at(0)
+  const r = find(all)
+
+  if (r) sure(`Change ${r.name}`, [], editing(now => receiverForm(now, []), r, '/v1/notify', find))
+  else sure('Add a receiver', [], receiverForm(undefined, all.map(x => x.name)))
 }, e => notice('The receivers are not known', h('div', {}, trouble(e)))), false, 'POST /v1/notify')
 
 const newSigningKey = () => `whsec_${base64(crypto.getRandomValues(new Uint8Array(32)))}`
@@ -91,11 +94,11 @@ function fieldsOf(r) {
 const mailServer = typed => !typed || typed.includes('://') ? typed : typed.endsWith(':465') ? `smtps://${typed}` : `smtp://${typed}${/:\d+$/.test(typed) ? '' : ':587'}`
 
 /**
- * openReceiverForm asks for the settings of r, or of a new receiver. If the test fails, the form stays open, and
+ * receiverForm asks for the settings of r, or of a new receiver. If the test fails, the form stays open, and
  * submitting it again updates the saved receiver.
- * @type {(r: Receiver | undefined, taken: string[]) => void}
+ * @type {(r: Receiver | undefined, taken: string[]) => object}
  */
-function openReceiverForm(r, taken) {
+function receiverForm(r, taken) {
   let saved = r?.name
   /** @type {(f: Values) => Values} */
   const bodyOf = f => {
@@ -105,7 +108,7 @@ function openReceiverForm(r, taken) {
       user: f.user || f.login === 'password' && (f.from || f.to), secret, drop_secrets: !!saved && !secret && (!r || f.login === 'none'),
       token_url: f.token_url, client_id: f.client_id, refresh_token: f.refresh_token, ca: f.ca, least: f.least, weekly: f.weekly }).filter(([, value]) => value))
   }
-  sure(r ? `Change ${r.name}` : 'Add a receiver', [], {
+  return {
     key: 'receiver', button: 'Save and send a test', danger: false,
     fields: [...fieldsOf(r), { name: 'name', label: 'Name', optional: true, when: (/** @type {Values} */ f) => f.more && !saved }],
     run: async (/** @type {Values} */ f) => {
@@ -118,7 +121,7 @@ function openReceiverForm(r, taken) {
     },
     cli: (/** @type {Values} */ f) => commandOf(bodyOf(f)),
     done: () => notice('A test is on its way', 'The server has accepted the test message. Check that it has arrived.'),
-  })
+  }
 }
 
 /** @param {Values} b  the body of the call */

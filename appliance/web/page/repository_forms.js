@@ -8,7 +8,7 @@ import { redraw } from './store.js'
 import { asSize, fieldSize, freeName, inDays, parseSize, shell } from './format.js'
 import { separator } from './rules.js'
 import { line } from './parts.js'
-import { asks, form } from './form.js'
+import { asks, editing, form } from './form.js'
 import { pickStep } from './guide.js'
 import { saveChoicesWhenDone } from './guide_links.js'
 import { repositoriesOf } from './backup_jobs.js'
@@ -152,11 +152,15 @@ function addRepositoryForm(s, kind, exists) {
  * repositorySettingsForm is the form for the settings of a repository.
  * @type {(s: Status, r: Repository) => any}
  */
-export function repositorySettingsForm(s, r) {
+export const repositorySettingsForm = (s, r) =>
+  form(editing(now => settingsOf(s, now), r, '/v1/status', status => repositoriesOf(status).find(x => x.name === r.name)))
+
+/** @type {(s: Status, r: Repository) => object} */
+function settingsOf(s, r) {
   const changed = (/** @type {Values} */ f) => ({ ...f, ...Object.fromEntries(Object.entries(r).filter(([key, now]) =>
     ['address', 'node', 'fingerprint', 'lock_days'].includes(key) && String(now) === f[key]).map(([key]) => [key, ''])) })
   const downloads = (/** @type {Values} */ f) => f.download_limit ? parseSize(f.download_limit) : r.download_limit && 0
-  return form({
+  return {
     key: `set-repository-${r.name}`, button: 'Save',
     fields: [...r.needs_passphrase ? [{ name: 'passphrase', label: 'Passphrase', ...secretField, hint: 'It is on the recovery sheet of this repository.' }] : [],
       addressField(r.kind, r.address), ...accessFields(s, r.kind, r), ...writingFields(r.kind, r)],
@@ -164,7 +168,7 @@ export function repositorySettingsForm(s, r) {
     cli: (/** @type {Values} */ f) => `pmsapp repository set ${shell(r.name)}${f.address === r.address ? '' : ` --address ${addressForCommand(r.kind, f.address)}`}${flagsOf(changed(f))}` +
       (downloads(f) === undefined ? '' : ` --download-limit ${shell(f.download_limit.replace(/\s/g, '') || '0')}`) +
       `${r.limit && !f.limit ? ' --limit 0' : ''}${r.removable && f.removable === false ? ' --no-removable' : ''}${r.needs_passphrase ? ' --passphrase-file -' : ''}`,
-  })
+  }
 }
 
 /** @param {{name: string}} r */

@@ -5,7 +5,7 @@ import { known, want } from './store.js'
 import { ago, and, count, freeName, shell, span } from './format.js'
 import { badge, hintLine, listing, loading, press, table, trouble, whenLoaded } from './parts.js'
 import { card, facts, heading } from './widgets.js'
-import { asks, form, sure } from './form.js'
+import { asks, editing, form, sure } from './form.js'
 import { freezeChange, freezeFields, freezeFlag } from './guest_freeze.js'
 import { lockChange, lockFields, lockFlag } from './schedule_locks.js'
 import { dialogButton } from './dialog.js'
@@ -100,16 +100,13 @@ const word = s => s % day === 0 ? `${s / day}d` : s % 3600 === 0 ? `${s / 3600}h
 const flags = f => `${f.volumes.map(v => ` --volumes ${shell(v)}`).join('') || ' --volumes PATTERN'} --every ${word(Number(f.every))}${f.at ? ` --at ${shell(f.at)}` : ''}` +
   ` --zone ${shell(f.zone || 'UTC')}${keeps.filter(([key]) => Number(f[key])).map(([key]) => ` --${key.replace('_', '-')} ${Number(f[key])}`).join('')}`
 
-/**
- * rules is the form for a new schedule, or to change the schedule x. Beside it is a preview of the snapshots that will
- * be kept. A new schedule begins with the values of `proposed`.
- */
-function rules(x, proposed, done = made => { location.hash = href(made) }) {
-  const beside = h('div', { 'aria-live': 'polite' }), now = x ?? proposed ?? { every_seconds: 3600, keep_last: 3, keep_hourly: 24, keep_daily: 7, keep_weekly: 4, keep_monthly: 6 }
+/** rulesForm describes the form that the function rules shows. */
+function rulesForm(x, proposed, done) {
+  const now = x ?? proposed ?? { every_seconds: 3600, keep_last: 3, keep_hourly: 24, keep_daily: 7, keep_weekly: 4, keep_monthly: 6 }
   const options = (often.some(([s]) => s === now.every_seconds) ? often : [...often, [now.every_seconds, every(now.every_seconds)]]).map(([s, text]) => [String(s), text])
   const repositories = (known.answers.get('/v1/status')?.backups?.repositories ?? []).filter(r => !r.read_only || repositoriesIn(now).includes(r.name))
   const number = s => /^\d*$/.test(s) ? '' : 'Type a number.'
-  const e = form({
+  return {
     key: x ? `schedule-${x.name}` : 'schedule', button: x ? 'Save' : 'Create schedule',
     fields: [...x ? [] : [{ name: 'name', label: 'Name', value: now.name, hint: 'Such as guests. The names of its snapshots begin with it.',
       check: s => /^[\w.:-]{1,40}$/.test(s) ? '' : 'Only letters (A to Z), digits and _ - . : are allowed, at most 40.' }],
@@ -126,7 +123,17 @@ function rules(x, proposed, done = made => { location.hash = href(made) }) {
     send: f => ({ path: x ? path('schedules', x.name) : '/v1/schedules', body: { name: f.name, ...body(f), ...sentTo(f.to, x), ...freezeChange(f, x), ...lockChange(f, x) } }),
     cli: f => `pmsapp schedule ${x ? `set ${shell(x.name)}` : `create ${shell(f.name || 'NAME')}`}${flags(f)}${sentToFlag(f.to, x)}${freezeFlag(f, x)}${lockFlag(f, x)}`,
     done,
-  })
+  }
+}
+
+/**
+ * rules is the form for a new schedule, or to change the schedule x. Beside it is a preview of the snapshots that will
+ * be kept. A new schedule begins with the values of `proposed`.
+ */
+function rules(x, proposed, done = made => { location.hash = href(made) }) {
+  const beside = h('div', { 'aria-live': 'polite' }), describe = now => rulesForm(now, proposed, done)
+  const e = form(x ? editing(describe, x, '/v1/schedules', all => all.find(y => y.name === x.name)) : describe())
+
   let newest = 0
   const look = async () => {
     const mine = ++newest, f = Object.fromEntries([...e.elements].filter(i => i.name).map(i => [i.name, i.value]))

@@ -58,11 +58,12 @@ export function findEntries(query) {
   const named = new Set(words.length > 1 ? words.flatMap(word => best(all, [word])) : [])
   const ownActions = [...[...named].flatMap(actionsOf), ...actionsOfExamples(all.filter(x => !named.has(x)), words)]
 
-  return {
-    'In this cluster': best(all, words),
-    'Actions': best([...pageActions(), ...clusterActions(), ...guideEntries(), ...ownActions, ...rowActions()], words),
-    'Pages': best([...pageEntries(), ...tabEntries([...named, ...examples(all.filter(x => !named.has(x)), 1)], words)], words),
-  }
+  const hosts = [...named].filter(x => x.kind === 'host').map(x => x.title)
+  const Actions = best([...pageActions(hosts), ...clusterActions(), ...guideEntries(), ...ownActions, ...rowActions()], words)
+  const Pages = best([...pageEntries(), ...tabEntries([...named, ...examples(all.filter(x => !named.has(x)), 1)], words)], words)
+  const namesPage = wordsOf(Pages[0]?.title ?? '').join() === words.join()
+
+  return { 'In this cluster': best(all, words), ...namesPage ? { Pages, Actions } : { Actions, Pages } }
 }
 
 /**
@@ -184,10 +185,14 @@ const tabEntries = (subjects, words) => subjects.flatMap(subject => tabsOf(subje
 const guideEntries = () => [...guides].filter(([name]) => name !== 'warning' && may(callOfGuide(name))).map(([name, guide]) =>
   ({ title: guide.title, detail: 'Guide', keywords: `${guide.says} ${guideKeywords[name] ?? ''}`, sign: guide.icon, open: goTo(guideHref(name)) }))
 
-/** @type {() => Entry[]} */
-const pageActions = () => places.flatMap(({ name, href, buttons = {} }) =>
+/**
+ * pageActions returns the buttons of pages. One of them asks for a host, so the names of the given hosts find it, too.
+ * @type {(hosts?: string[]) => Entry[]}
+ */
+const pageActions = (hosts = []) => places.flatMap(({ name, href, buttons = {} }) =>
   Object.keys(buttons).filter(text => may(buttons[text])).map(text =>
-    ({ title: `${text}…`, detail: name, keywords: keywordsOf(text), sign: 'plus', open: () => pressOn(href, `${text}…`) })))
+    ({ title: `${text}…`, detail: name, keywords: [keywordsOf(text), ...text === 'Set timeouts for one host' ? hosts : []].join(' '),
+      sign: 'plus', open: () => pressOn(href, `${text}…`) })))
 
 /** @type {() => Entry[]} */
 const rowActions = () => places.flatMap(({ name, href, actions }) => leadingTo(href, actions, name))

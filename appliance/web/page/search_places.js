@@ -113,7 +113,8 @@ export const tabsOfSubjects = {
   share: [
     { actions: { ...ofAllVolumes, 'Allow clients': 'POST /v1/shares/{name}/rules', 'Set a quota': 'POST /v1/shares/{name}/quotas',
       'Owner of the top folder': 'POST /v1/shares/{name}/owner', 'Unlock': 'POST /v1/shares/{name}/unlock' } },
-    { name: 'Files', path: '/files', actions: { 'Upload a file': 'POST /v1/shares/{name}/uploads', 'Create a folder': 'POST /v1/shares/{name}/folders' } },
+    { name: 'Files', path: '/files', actions: { 'Upload a file': 'POST /v1/shares/{name}/uploads', 'Create a folder': 'POST /v1/shares/{name}/folders',
+      'Rename a file': 'POST /v1/shares/{name}/files/rename', 'Delete a file': 'DELETE /v1/shares/{name}/files' } },
     snapshots({ ...rollBack, ...ofSnapshots, 'Restore files': rollBack['Roll back'], 'Browse': 'GET /v1/volumes/{name}/snapshots/{snapshot}/files' }),
     backups, performance],
   disk: [snapshots({}), { ...backups, actions: {} }, performance],

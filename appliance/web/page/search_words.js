@@ -30,6 +30,7 @@ export const actionKeywords = {
   'Export': 'give host map lun',
   'Export the snapshot': 'show snapshots other backup programs',
   'Get files': 'back guest',
+  'Initiators and CHAP': 'second initiator',
   'Limit resyncs': 'scrub speed throttle',
   'Performance': 'history charts load latency',
   'Purge': 'trash',

@@ -54,12 +54,14 @@ function standstills(f) {
   const hosts = known.join(', ') || kind
   const longest = Math.max(...f.failures.map(x => x.seconds))
   const outcome = x => !x.change ? badge('good', 'keep running')
-    : [badge('bad', 'can get errors'), ` This timeout expires${x.hosts && x.seconds >= 0 ? ` at ${x.hosts.join(', ')}` : ''}: ${x.first}. Remedy: ${x.change}.`]
+    : [badge('bad', 'can get errors'), ` This timeout expires${x.hosts && x.seconds >= 0 ? ` at ${x.hosts.join(', ')}` : ''}: ${x.first}.`]
+  const remedies = new Set(f.failures.map(x => x.change).filter(Boolean))
 
   return [f.failures.every(x => !x.change)
     ? h('p', { class: 'note good' }, `Guests keep running if the leader fails. Their I/O pauses for at most ${span(longest)}, and your hosts wait longer than that.`) : '',
   table('Failures of the leader', ['Failure', 'I/O pause', 'Guests'], f.failures.map(x => ({ key: x.kind, cells: [
     failures[x.kind] ?? x.kind, x.seconds < 0 ? 'until the node is back' : `up to ${span(x.seconds)}`, outcome(x)] }))),
+  [...remedies].map(change => h('p', {}, `Remedy: ${change}.`)),
   h('p', { class: 'hint' }, `This forecast is for these hosts: ${hosts}.`),
   (f.warnings ?? []).map(w => h('p', { class: 'error' }, w))]
 }

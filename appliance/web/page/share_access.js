@@ -5,7 +5,7 @@ import { path } from './api.js'
 import { want } from './store.js'
 import { and, shell } from './format.js'
 import { hintLine, table } from './parts.js'
-import { asks, form } from './form.js'
+import { asks, editing, form } from './form.js'
 import { dialogButton } from './dialog.js'
 import * as rules from './rules.js'
 import { card } from './widgets.js'
@@ -33,11 +33,11 @@ export const ownerFields = (now, when) => [
 export const ownerFlags = f => ` --owner ${shell(f.owner || 'UID:GID')} --mode ${shell(f.mode || 'MODE')}`
 
 /** @param {Share} s */
-export const ownerButton = s => s.owner && dialogButton(`Owner of the top folder of ${s.name}`, () => form({
-  key: `owner-${s.id}`, button: 'Change owner', fields: ownerFields(s),
+export const ownerButton = s => s.owner && dialogButton(`Owner of the top folder of ${s.name}`, () => form(editing(now => ({
+  key: `owner-${s.id}`, button: 'Change owner', fields: ownerFields(now),
   send: (/** @type {Values} */ f) => ({ path: path('shares', s.name, 'owner'), body: f }),
   cli: (/** @type {Values} */ f) => `pmsapp share set ${shell(s.name)}${ownerFlags(f)}`,
-}), { text: 'Owner of the top folder' })
+}), s, '/v1/shares', (/** @type {Share[]} */ all) => all.find(x => x.id === s.id))), { text: 'Owner of the top folder' })
 
 /** @param {Share} s */
 export const allowButton = s => dialogButton(`Allow clients to mount ${s.name}`, () => allow(s), { text: 'Allow clients' })
@@ -46,8 +46,11 @@ export const allowButton = s => dialogButton(`Allow clients to mount ${s.name}`,
 export const clients = s => card('Access', { icon: 'hosts', key: 'access', actions: s.rules.length > 0 && s.servers.length > 0 && setUpButton({ volume: s.name }) },
   s.rules.length > 0 && connections(s.name),
   table('Clients', ['Client', 'Permission', 'Root user', 'Ports', ''], s.rules.map(r => ({ key: r.client, cells: [
-    r.client, r.read_only ? 'read' : 'read and write', r.squash === 'none' ? 'stays root' : 'squashed', r.secure ? 'below 1024' : 'any', !guarded(s) && revoke(s, r)] })),
+    r.client, r.read_only ? 'read' : 'read and write', describeSquash(r), r.secure ? 'below 1024' : 'any', !guarded(s) && revoke(s, r)] })),
   'No client can mount this share yet.'))
+
+/** @param {ShareRule} r */
+const describeSquash = r => r.squash === 'none' ? 'stays root' : ['squashed', r.squash === 'all' && hintLine('So are all other users.')]
 
 /** @type {(s: Share, r: ShareRule) => any} */
 const revoke = (s, r) => asks({ text: 'Remove', key: `rule-end-${s.id}-${r.client}`, title: `Remove the access of ${r.client} to ${s.name}`,

@@ -28,10 +28,12 @@ export const isLocked = s => !!s.held || !!s.locked_until && Date.parse(s.locked
  * @param {Snapshot} s
  */
 export function kept(s) {
-  const lock = s.held ? 'held until the warning is acknowledged' : isLocked(s) ? `locked until ${new Date(s.locked_until ?? 0).toLocaleDateString()}` : ''
-  return [s.export ? 'exported' : '', s.seconds_left < 0 ? '' : `for ${span(s.seconds_left)}`, lock].filter(Boolean).join(', ') ||
+  return [s.export ? 'exported' : '', s.seconds_left < 0 ? '' : `for ${span(s.seconds_left)}`, lockOf(s)].filter(Boolean).join(', ') ||
     (s.for_backup ? 'until the next backup' : s.schedule ? `by schedule ${s.schedule}` : s.by === 'recovery-point' ? 'with its recovery point' : 'until it is deleted')
 }
+
+/** @param {Snapshot} s */
+const lockOf = s => s.held ? 'held until the warning is acknowledged' : isLocked(s) ? `locked until ${new Date(s.locked_until ?? 0).toLocaleDateString()}` : ''
 
 /** protectingKinds are the warnings that name a snapshot because it is the way back, and not because it is faulty. */
 const protectingKinds = ['unusual-rewrite', 'locks-stopped']
@@ -55,7 +57,7 @@ export function warningBadges(...all) {
  */
 export function confirmDeleteSnapshots(all, volumeOf) {
   const skip = (/** @type {Snapshot} */ s, o = volumeOf(s).belongs_to) => o && ownerKnows(volumeOf(s), s) ? `${systemOf(o)} may have made it. Delete it there, or on the volume's page.`
-    : isLocked(s) ? `It is ${kept(s)}.` : !!s.export && 'It is exported, and hosts may be reading it.'
+    : isLocked(s) ? `It is ${lockOf(s)}.` : !!s.export && 'It is exported, and hosts may be reading it.'
   bulkAction(`Delete ${count(all.length, 'snapshot')}`, ['You cannot roll back to these snapshots afterwards. The other snapshots stay.'], all.map(s => ({
     name: `${s.name} of ${s.volume}`, skip: skip(s), says: `It was made ${time(s.time)}.${s.readers ? ' Its clones stay.' : ''}`,
     run: () => change('DELETE', path('volumes', s.volume, 'snapshots', s.id)), cli: () => `pmsapp snapshot delete ${shell(s.volume)} ${shell(s.name)}`,

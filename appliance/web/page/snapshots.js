@@ -5,7 +5,7 @@ import { want } from './store.js'
 import { ago, and, shell } from './format.js'
 import { linkButton, press, whenLoaded } from './parts.js'
 import { may } from './roles.js'
-import { sure, typed } from './form.js'
+import { editing, sure, typed } from './form.js'
 import { nothing } from './widgets.js'
 import { scriptHosts } from './access.js'
 import { snapshotConnections } from './connections.js'
@@ -15,6 +15,7 @@ import { cloneName } from './proxmox_names.js'
 import { isActive, isGuest, nameOf, ownerHref, ownerKnows, systemOf, volumeHref } from './volume_owners.js'
 import { guarded, whose } from './owner_guard.js'
 import { isLocked, kept, snapshotList } from './snapshot_list.js'
+import { hasSeveralHosts, sharingAdvice } from './access.js'
 import { lockEnd, lockHint, lockWarning, periods } from './snapshot_form.js'
 import { confirmShareRollback, confirmVolumeRollback } from './snapshot_rollback.js'
 import { downloadLink } from './download.js'
@@ -48,17 +49,17 @@ export const exportButton = (v, s) => s.export ? press('Show export…', () => r
 /** keep changes how long a snapshot is kept, its lock, and its note. */
 function keep(v, s) {
   const opened = Date.now(), until = f => lockEnd(opened, f.lock)
-  sure(`Change ${s.name}`, `Kept now: ${kept(s)}.`, {
+  sure(`Change ${s.name}`, `Kept now: ${kept(s)}.`, editing(now => ({
     key: `snapshot-set-${s.id}`, button: 'Save', danger: false, fields: [
       { name: 'expire', label: 'Keep', type: 'select', value: 'same', options: [['same', 'No change'], ['0', 'No expiry'], ...periods] },
       { name: 'lock', label: 'Lock', type: 'select', value: 'same', options: [['same', 'No change'], ...periods], hint: lockHint },
-      { name: 'note', label: 'Note', optional: true, value: s.note ?? '' }],
+      { name: 'note', label: 'Note', optional: true, value: now.note ?? '' }],
     effects: f => f.lock === 'same' ? [] : [lockWarning],
     send: f => ({ path: path('volumes', v.name, 'snapshots', nameInPath(s)),
       body: { note: f.note, expire_seconds: f.expire === 'same' ? undefined : f.expire * 86400, locked_until: f.lock === 'same' ? undefined : until(f) } }),
     cli: f => `pmsapp snapshot set ${shell(v.name)} ${shell(s.name)}${f.expire === 'same' ? '' : ` --expire ${f.expire === '0' ? 0 : `${f.expire}d`}`}` +
       `${f.lock === 'same' ? '' : ` --lock-until ${until(f)}`} ${f.note ? `--note ${shell(f.note)}` : '--no-note'}`,
-  })
+  }), s, path('volumes', v.name, 'snapshots'), all => all.find(x => x.id === s.id)))
 }
 
 /** files restores files of a snapshot to a share. What they replace is kept as another snapshot. */
@@ -84,7 +85,8 @@ export function clone(v, s, copied = false) {
     key: `clone-${v.id}-${s?.id ?? 'now'}`, button: s ? 'Create clone' : 'Copy', danger: false, fields: [
       { name: 'name', label: 'Name', check: rules.volumeName, value: proposed,
         hint: proposed ? 'Under this name Proxmox shows it as another disk of the same guest, which you can attach there.' : undefined },
-      { name: 'hosts', label: 'Access', type: 'select', value: 'none', options: [['none', 'No host yet'], ...used ? [['same', `The hosts of ${v.name}`]] : []] }],
+      { name: 'hosts', label: 'Access', type: 'select', value: 'none', options: [['none', 'No host yet'], ...used ? [['same', `The hosts of ${v.name}`]] : []] },
+      { name: 'shared', type: 'note', label: sharingAdvice, when: f => f.hosts === 'same' && hasSeveralHosts(v) }],
     send: f => ({ path: '/v1/clones', body: { source: v.name, snapshot: s?.name, name: f.name, same_hosts: f.hosts === 'same', flatten: copied } }),
     cli: f => s ? `pmsapp clone create ${shell(v.name)} ${shell(s.name)} ${command(f)}` : `pmsapp volume copy ${shell(v.name)} ${command(f)}`,
     done: made => { location.hash = volumeHref(made) },

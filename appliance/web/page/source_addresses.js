@@ -5,7 +5,7 @@ import { get, path } from './api.js'
 import { want } from './store.js'
 import { and, shell } from './format.js'
 import { loading, table } from './parts.js'
-import { asks, form, sure } from './form.js'
+import { asks, editing, form, sure } from './form.js'
 import { dialogButton } from './dialog.js'
 
 /** @typedef {import('../api_types.js').GroupMember} Member */
@@ -77,11 +77,11 @@ export const from = addresses => addresses ? `, only from ${and(addresses)}` : '
  * @param {{name: string, iqns: string[], addresses?: string[]}} host
  */
 export const hostAddresses = host => sure(`Addresses of ${host.name}`,
-  'If the host is connected from an address that you leave out, it loses its volumes there at once.', {
-    key: `host-addresses-${host.name}`, button: 'Change addresses', fields: [addressField(() => host.iqns, host.addresses)],
+  'If the host is connected from an address that you leave out, it loses its volumes there at once.', editing(now => ({
+    key: `host-addresses-${host.name}`, button: 'Change addresses', fields: [addressField(() => now.iqns, now.addresses)],
     send: (/** @type {Values} */ f) => ({ path: path('hosts', host.name, 'addresses'), body: addressesOf(f.addresses, []) }),
     cli: (/** @type {Values} */ f) => `pmsapp host set ${shell(host.name)}${addressFlags(f.addresses, [])}`,
-  })
+  }), host, '/v1/hosts', (/** @type {typeof host[]} */ all) => all.find(x => x.name === host.name)))
 
 /** groups is the section about address groups. */
 export function groups() {

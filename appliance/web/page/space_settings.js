@@ -6,7 +6,7 @@ import { path } from './api.js'
 import { want } from './store.js'
 import { and, bytes, fieldSize, parseSize, shell } from './format.js'
 import { part, press } from './parts.js'
-import { form, sure } from './form.js'
+import { editing, form, sure } from './form.js'
 import * as rules from './rules.js'
 import { dialogButton } from './dialog.js'
 
@@ -25,11 +25,11 @@ export function space() {
         now.from === 'file' ? ' This comes from the configuration file of the leader.' : ''),
       h('dt', {}, 'In a full pool'),
       h('dd', {}, now.trash === 'keeps' ? 'The trash keeps its volumes until they expire.' : 'The oldest volumes in the trash are purged early.')),
-    dialogButton('Change the settings for space', () => settingsForm(now), { call: 'POST /v1/space' })])
+    dialogButton('Change the settings for space', () => form(editing(settingsForm, now, '/v1/space')), { call: 'POST /v1/space' })])
 }
 
 /** @param {Space} now */
-const settingsForm = now => form({
+const settingsForm = now => ({
   key: 'space', button: 'Save', fields: [
     { name: 'times', sentAs: 'over_subscription', label: 'Limit of over-subscription', value: now.from === 'file' ? 'file' : String(now.over_subscription || 'none'),
       check: (/** @type {string} */ t) => ['file', 'none'].includes(t) || Number(t) >= 0.1 && Number(t) <= 1000 ? '' : 'Type a number from 0.1 to 1000, "none" or "file".',
@@ -51,7 +51,11 @@ export const limits = t => !t.prefix ? '' : h('div', { class: 'hint' },
  * limit is the button that changes the quota and the hosts of a plugin's token.
  * @param {Token} t
  */
-export const limit = t => !t.prefix ? '' : [press('Limits…', () => sure(`Limits of ${t.name}`, [], {
+export const limit = t => !t.prefix ? '' : [press('Limits…', () => sure(`Limits of ${t.name}`, [],
+  editing(limitsForm, t, '/v1/access', (/** @type {Token[]} */ all) => all.find(x => x.name === t.name)))), ' ']
+
+/** @param {Token} t */
+const limitsForm = t => ({
   key: `limits-${t.name}`, button: 'Save', danger: false, fields: [
     { name: 'quota', label: 'Quota', type: 'size', optional: true, value: t.quota ? fieldSize(t.quota) : '', check: (/** @type {string} */ q) => q && rules.size(q),
       hint: `How large all volumes and shares whose names begin with ${t.prefix} may be together, such as 2T.` },
@@ -60,7 +64,7 @@ export const limit = t => !t.prefix ? '' : [press('Limits…', () => sure(`Limit
   send: (/** @type {{quota: string, hosts: string[]}} */ f) => ({ path: path('access', t.name), body: { quota: f.quota ? parseSize(f.quota) : 0, hosts: f.hosts } }),
   cli: (/** @type {{quota: string, hosts: string[]}} */ f) => [`pmsapp token set ${shell(t.name)}`, f.quota ? `--quota ${shell(f.quota.replace(/\s/g, ''))}` : '--no-quota',
     ...without(f.hosts, t.hosts).map(x => `--add-host ${shell(x)}`), ...without(t.hosts, f.hosts).map(x => `--remove-host ${shell(x)}`)].join(' '),
-})), ' ']
+})
 
 /** @type {(all?: string[], others?: string[]) => string[]} */
 const without = (all = [], others = []) => all.filter(x => !others.includes(x))

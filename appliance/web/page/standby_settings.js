@@ -5,7 +5,7 @@ import { change } from './api.js'
 import { asSize, bytes, fieldSize, flagSize, inDays, parseSize, shell } from './format.js'
 import { press } from './parts.js'
 import { may } from './roles.js'
-import { asks, form, sure } from './form.js'
+import { asks, editing, form, sure } from './form.js'
 import { card } from './widgets.js'
 import { peerOf } from './standby_state.js'
 import * as rules from './rules.js'
@@ -54,7 +54,7 @@ const checkNumber = s => /^\d+$/.test(s) ? '' : 'Type a number.'
 const changedNumber = (typed, now) => Number(typed) === (now ?? 0) ? undefined : Number(typed)
 
 /** @param {Pair} p */
-const settingsForm = p => form({
+const settingsForm = p => ({
   key: 'standby-settings', button: 'Save',
   fields: [limitField(p.limit), addressesField('Addresses of the primary', '', p.addresses),
     { name: 'reserve_percent', label: 'Percent of each pool to leave free', value: p.reserve_percent, check: checkNumber },
@@ -93,7 +93,7 @@ const removeButton = p => asks({ text: 'End the pair', key: 'standby-remove', ti
  */
 export const pairSettings = p => may('POST /v1/standby/settings') && !!p.every_seconds && ['invited', 'primary', 'standby'].includes(p.role) &&
   card('Settings', { icon: 'settings', key: 'settings' },
-    p.role === 'standby' && dialogButton('Speed limit, addresses and retention', () => settingsForm(p)),
+    p.role === 'standby' && dialogButton('Speed limit, addresses and retention', () => form(editing(settingsForm, p, '/v1/status', s => s.standby))),
     h('p', {}, p.role === 'standby' && [press('Apply the retention now…', prunePoints), ' '], removeButton(p)))
 
 export const confirmPrimaryButton = () => asks({ text: 'Confirm this site', key: 'standby-confirm', title: 'Confirm that this site is the only primary',

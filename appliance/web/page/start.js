@@ -32,7 +32,7 @@ export function welcome() {
   /** @type {Status | null} */
   const s = want('/v1/status')
   const hosts = want('/v1/hosts') // the form for a volume offers them
-  if (!s || !hosts) return loading()
+  if (!s || !hosts || (may('GET /v1/users') && !want('/v1/users'))) return loading()
 
   const steps = [userStep(), nodesStep(s), virtualAddressStep(s), homesStep(s), storageStep(s)].filter(step => !!step)
   const left = steps.filter(step => !step.done).length

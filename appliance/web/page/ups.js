@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { want } from './store.js'
 import { inSeconds, shell, span } from './format.js'
 import { badge, hintLine, part, press, table } from './parts.js'
-import { asks, sure } from './form.js'
+import { asks, editing, sure } from './form.js'
 import { rowActions } from './menu.js'
 import { secretField } from './repository_forms.js'
 
@@ -40,7 +40,11 @@ function actionsOf(u) {
  * openUPSForm asks for the UPS of one node, or of all.
  * @type {(now?: NodeUPS, node?: string) => void}
  */
-const openUPSForm = (now, node) => sure(`Set the UPS of ${node ?? 'all nodes'}`, 'Nothing is changed unless the UPS answers, and has mains power.', {
+const openUPSForm = (now, node) => sure(`Set the UPS of ${node ?? 'all nodes'}`, 'Nothing is changed unless the UPS answers, and has mains power.',
+  editing(u => upsForm(u, node), now, '/v1/ups', (/** @type {NodeUPS[]} */ all) => all.find(u => u.name && (!node || u.node === node))))
+
+/** @type {(now?: NodeUPS, node?: string) => object} */
+const upsForm = (now, node) => ({
   key: 'ups', button: 'Try and save', danger: false,
   fields: [
     { name: 'name', label: 'UPS', value: now?.name, hint: 'Its name and its NUT server, such as ups@10.0.0.5' },

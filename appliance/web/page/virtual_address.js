@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { want } from './store.js'
 import { and, shell } from './format.js'
 import { badge, hintLine, part, press, table } from './parts.js'
-import { asks, sure } from './form.js'
+import { asks, editing, sure } from './form.js'
 import { manualLink } from './manual_links.js'
 import { facts } from './widgets.js'
 
@@ -61,11 +61,17 @@ const dropButton = (title, call, says) =>
 
 /** @param {VirtualAddress} v */
 function openAddressForm(v) {
-  const interfacesIn = (/** @type {Values} */ f) => v.nodes.map((n, i) => [n.node, f[`interface${i}`]]).filter(([, name]) => name)
   const says = [v.address && `Guests keep running: ${v.address} works until you finish the change.`,
     "The nodes' certificates get the new address, so your browser may ask about them again."]
 
-  sure('Set the virtual address', says.filter(Boolean), {
+  sure('Set the virtual address', says.filter(Boolean), editing(addressForm, v, '/v1/virtual-address'))
+}
+
+/** @param {VirtualAddress} v */
+function addressForm(v) {
+  const interfacesIn = (/** @type {Values} */ f) => v.nodes.map((n, i) => [n.node, f[`interface${i}`]]).filter(([, name]) => name)
+
+  return {
     key: 'virtual-address', button: 'Check and set', danger: false,
     fields: [
       { name: 'address', label: 'Address', value: v.address, hint: "A free IPv4 address in the hosts' network, outside the range of any DHCP server." },
@@ -75,5 +81,5 @@ function openAddressForm(v) {
     send: (/** @type {Values} */ f) => ({ path: '/v1/virtual-address', body: { address: f.address, interfaces: Object.fromEntries(interfacesIn(f)) } }),
     cli: (/** @type {Values} */ f) => `pmsapp virtual-address set ${shell(f.address || 'ADDRESS')}` +
       interfacesIn(f).map(pair => ` --interface ${shell(pair.join('='))}`).join(''),
-  })
+  }
 }

@@ -11,7 +11,7 @@ import { closeDialogs, commandOf, controls, dialog, field, submit } from './user
  * @typedef {object} Tour
  * @property {{address: string, text: string, actions: string[], tabs: string[]}[]} views
  * @property {{place: string, text: string}[]} dialogs
- * @property {{place: string, command: string, changes: Request[]}[]} forms
+ * @property {{place: string, command: string, changes: Request[], form: any}[]} forms
  */
 
 /** @type {Record<string, string>} has what is typed into the fields, by their names. */
@@ -61,7 +61,7 @@ async function submitForms(within, place, tour, met) {
       const changes = await submit(form)
       if (!changes.length) changes.push(...await submit(form)) // Some forms ask again.
 
-      tour.forms.push({ place: `${place}, form ${form.dataset.keep}`, command: commandOf(form), changes })
+      tour.forms.push({ place: `${place}, form ${form.dataset.keep}`, command: commandOf(form), changes, form })
     }
   }
 }

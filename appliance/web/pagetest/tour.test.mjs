@@ -19,6 +19,27 @@ const gapsIn = ({ views, dialogs, forms }) => [
   ...views.map(x => [x.address, x.text]), ...dialogs.map(x => [x.place, x.text]), ...forms.map(x => [x.place, x.command]),
 ].flatMap(([place, text]) => gap.test(text) ? [`${place}: ${gap.exec(text)?.[0]}`] : [])
 
+/**
+ * A form that begins with a list, or with a value beside further fields, needs `editing` of form.js, and a case in
+ * edits.test.mjs. These are the exceptions, by the beginnings of their keys.
+ */
+const exceptions = Object.values({
+  'it makes something new, so its values are proposals': ['access', 'add-homes', 'add-host', 'back-guest', 'back-up', 'clone', 'create',
+    'export', 'file-name', 'point-clone', 'pool-node1', 'receiver', 'replace-pool', 'repository', 'restore', 'rules', 'schedule',
+    'snapshot-new', 'standby-pair', 'upload', 'user'],
+  'it sets one value, which its user has to choose': ['heartbeat', 'quota', 'role', 'size'],
+  'its call takes only the changes': ['host-timeouts'],
+}).flat()
+
+/** @param {any} form */
+function mayUndoOthers({ fields, rereads, dataset }) {
+  const inputs = fields.filter((/** @type {any} */ x) => x.type !== 'note')
+  const hasSeveral = inputs.length > 1 || ['lines', 'ticks'].includes(inputs[0]?.type)
+  const isException = exceptions.some(key => `${dataset.keep}-`.startsWith(`${key}-`))
+
+  return hasSeveral && inputs.some((/** @type {any} */ x) => x.value !== undefined) && !rereads && !isException
+}
+
 for (const state of states) {
   const { roles, followed } = recordingOf(state)
 
@@ -40,6 +61,10 @@ for (const state of states) {
 
       await t.test('each form sends a request that the API takes', () => {
         assert.deepEqual(changes.flatMap(({ place, change }) => faultsOfRequest(change).map(fault => `${place}: ${fault}`)), [])
+      })
+
+      await t.test('each form that edits something keeps what another admin changes meanwhile', () => {
+        assert.deepEqual([...new Set(tour.forms.filter(x => mayUndoOthers(x.form)).map(x => x.form.dataset.keep))], [])
       })
 
       await t.test('each form shows its command', () => {

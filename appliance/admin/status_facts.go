@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/admin/recovery"
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/health/backupstatus"
 	"github.com/pmsapp/pmsapp/appliance/nodes/drill"
@@ -245,7 +246,14 @@ func (b *Backend) gatherVolume(st *catalog.State, v catalog.Volume, r controller
 		out.PauseReason, out.WaitsForSpace = back, b.Controller.Rollbacks()[v.ID].Full
 	}
 	for _, p := range v.Replicas {
-		out.Replicas = append(out.Replicas, gatherReplica(st, v, p, r, out.Mirror))
+		x := gatherReplica(st, v, p, r, out.Mirror)
+		if x.Total > 0 {
+			resync := task.Progress{Done: x.Done, Total: x.Total, Seconds: x.Seconds}
+			resync = resync.Within(b.Storage.UsedSpace().Data(st, v))
+			x.Total, x.Seconds = resync.Total, resync.Seconds
+		}
+
+		out.Replicas = append(out.Replicas, x)
 	}
 	slices.SortStableFunc(out.Replicas, func(a, b health.Replica) int {
 		return strings.Compare(st.NodeName(a.Node), st.NodeName(b.Node))

@@ -57,7 +57,8 @@ func (b *Backend) VolumeProgress(st *catalog.State) (all []monitor.Volume) {
 		r := states[v.ID]
 		now := b.gatherVolume(st, v, r, mirrors[v.ID])
 		all = append(all, monitor.Volume{Volume: v, Shown: b.showVolume(st, v, r, now), Now: now.Replicas,
-			Missed: r.Missed, RollbackProgress: rollbacks[v.ID]})
+			Missed: r.Missed, RollbackProgress: rollbacks[v.ID], Mirror: now.Mirror,
+			Data: b.Storage.UsedSpace().Data(st, v)})
 	}
 
 	return all

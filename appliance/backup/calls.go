@@ -28,6 +28,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/appliance/base/site"
+	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -70,6 +71,7 @@ type Config struct {
 	Disks    Disks
 	// Pools asks the nodes about their pools, with a timeout.
 	Pools func(context.Context, time.Duration) map[ids.Node][]api.Pool
+	Used  func() capacity.Used // the space that the replicas take
 }
 
 // Disks is the encryption of this node's disks.

@@ -177,7 +177,8 @@ func (c *Calls) siteRestoreTask(st *catalog.State, r catalog.Repository) task.Ta
 		}
 
 		job := jobs.restoreJob(v)
-		t.Done = max(t.Done-(job.Total-job.Done), 0)
+		left := float64(job.Total-job.Done) / float64(job.Total) // The site counts sizes, and a running job data.
+		t.Done = max(t.Done-int64(left*float64(v.VisibleSize())), 0)
 		if job.Retrying {
 			t.Why = job.Why
 		}

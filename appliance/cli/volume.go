@@ -260,7 +260,7 @@ func describeResync(r api.Replica) string {
 	case r.Error != "":
 		return ": " + r.Error
 	case r.Total > 0 && r.State != api.ReplicaInSync:
-		return fmt.Sprintf(": %s of %s looked at, %s copied, %s to go", humanize.Size(r.Done), humanize.Size(r.Total),
+		return fmt.Sprintf(": %s of %s done, %s copied, %s to go", humanize.Size(r.Done), humanize.Size(r.Total),
 			humanize.Size(r.Copied),
 			seconds(r.Seconds))
 	case r.Missed > 0 && r.MissedLeft != nil:

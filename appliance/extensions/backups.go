@@ -48,7 +48,7 @@ func newBackups(core appliance.Core) backups {
 		virtual: core.VirtualAddress}
 	calls := backup.New(backup.Config{Cluster: core.Cluster, Requests: core.Requests, Jobs: work, Node: node,
 		Checks: core.SettingChecks, Events: core.Events, State: core.StateDir, Disks: core.Encryption,
-		Pools: core.Storage.PoolsOf})
+		Pools: core.Storage.PoolsOf, Used: core.Storage.UsedSpace})
 
 	return backups{calls: calls, jobs: work, files: core.FileRestore}
 }

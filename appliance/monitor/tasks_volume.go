@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/mirror"
 )
 
 // Volume is what the leader knows of the work on one volume.
@@ -20,6 +21,8 @@ type Volume struct {
 	Missed           []controller.MissedStatus
 	RollbackProgress controller.RollbackStatus // how far its rollback to a snapshot is
 	Files            []task.Task               // the restore of files that is under way in a share
+	Mirror           mirror.Status
+	Data             int64 // how many of its bytes are no holes, at most
 }
 
 // allTasks returns all tasks of a volume. If the volume is deleted and only kept for its clones, its tasks carry no
@@ -133,7 +136,10 @@ func (v Volume) scrubAndFlattenTasks() (out []task.Task) {
 	if s := v.Shown.Scrub; s != nil && (s.Running || s.Interrupted) {
 		t := v.task(api.TaskScrub, task.OfScrub(v.ID, s.Began))
 		t.Stop = api.CallOf(api.ScrubEndpoint, api.NewScrub{Stop: true}, v.Name)
-		t.Done, t.Total, t.Request = s.Done, s.Total, s.Request
+		t.Request = s.Request
+		if now := v.Mirror.Scrub; now != nil {
+			t.Progress = task.OfScan(now.Report.Bytes/int64(max(len(v.InSync), 1)), now.Total-now.Done).Within(v.Data)
+		}
 		if s.Interrupted {
 			t.State, t.Why = task.Waiting, "it was interrupted, and resumes in its turn"
 		}
@@ -141,7 +147,10 @@ func (v Volume) scrubAndFlattenTasks() (out []task.Task) {
 	}
 	if f := v.Shown.Flatten; f != nil {
 		t := v.flattenTask()
-		if t.Done, t.Total = f.Done, f.Total; f.Error != "" {
+		if now := v.Mirror.Flatten; now != nil {
+			t.Progress = task.OfScan(now.Copied, now.Total-now.Done).Within(v.Data)
+		}
+		if f.Error != "" {
 			t.State, t.Why = task.Failed, f.Error
 		}
 		out = append(out, t)

@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/mirror"
 )
 
 // TestTasks: there is a task for each replica that is being copied or moved, for a scrub, and for a rollback. It says
@@ -39,7 +40,8 @@ func TestTasks(t *testing.T) {
 	scrub := api.Task{ID: task.OfScrub(v.ID, shown.Scrub.Began), Kind: "scrub", Volume: "vm1", State: "running",
 		Done: 5, Total: 10, Seconds: -1, Request: "key",
 		AfterCancel: "What was found so far stays known, and the rest is not checked."}
-	work := Volume{Volume: v, Shown: shown, Now: replicas}
+	work := Volume{Volume: v, Shown: shown, Now: replicas,
+		Mirror: mirror.Status{Scrub: &mirror.ScrubStatus{Done: 5, Total: 10, Report: mirror.ScrubReport{Bytes: 5}}}}
 	list := TaskList{State: func() *catalog.State { return st },
 		Volumes: func(*catalog.State) []Volume { return []Volume{work} }}
 	listed := func() []api.Task {
@@ -70,5 +72,20 @@ func TestTasks(t *testing.T) {
 	work.RollbackProgress = controller.RollbackStatus{Done: 4, Total: 8, Seconds: 2}
 	if d := cmp.Diff([]api.Task{back}, listed()); d != "" {
 		t.Error(d)
+	}
+}
+
+func TestScrubsAndFlattensCountOnlyData(t *testing.T) {
+	v := Volume{Volume: catalog.Volume{InSync: make([]catalog.Place, 2)}, Data: 30,
+		Shown: api.Volume{Scrub: &api.Scrub{Running: true}, Flatten: &api.Flattening{}},
+		Mirror: mirror.Status{
+			Scrub:   &mirror.ScrubStatus{Done: 50, Total: 128, Report: mirror.ScrubReport{Bytes: 2 * 10}},
+			Flatten: &mirror.FlattenStatus{Done: 50, Total: 128, Copied: 10},
+		}}
+
+	for _, got := range v.scrubAndFlattenTasks() {
+		if got.Done != 10 || got.Total != 30 {
+			t.Errorf("%s: expected 10 of 30 bytes, got %d of %d", got.Kind, got.Done, got.Total)
+		}
 	}
 }

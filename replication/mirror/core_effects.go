@@ -189,8 +189,8 @@ type MemberStatus struct {
 // ResyncStatus is the progress of a resync.
 type ResyncStatus struct {
 	Node    ids.Node `json:"Node"`
-	Done    int64    `json:"Done"` // bytes of the volume that were compared, copied or found to be holes, out of Total
-	Total   int64    `json:"Total"`
+	Done    int64    `json:"Done"`    // bytes that were compared or copied, out of Total
+	Total   int64    `json:"Total"`   // it shrinks as holes are found
 	Copied  int64    `json:"Copied"`  // bytes that the joiner lacked, and that were written to it
 	Seconds float64  `json:"Seconds"` // since the resync began
 	ETA     float64  `json:"ETA"`     // the estimated seconds that are left; negative if unknown

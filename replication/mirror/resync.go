@@ -52,8 +52,8 @@ type resync struct {
 	// of the members and of the joiner itself. If it is nil, everything is copied.
 	want    []uint64
 	dropAt  time.Duration // when the members are next told what the joiner has received
-	total   int64         // bytes of the volume to compare or copy
-	scanned int64         // how many of these bytes were copied, compared or left out, or are being copied
+	total   int64         // bytes to compare or copy; it shrinks as holes and unwritten blocks are found
+	scanned int64         // how many of these bytes were copied or compared, or are being copied
 	blocks  missedBlocks  // which blocks of the next regions in want may differ
 	// The field lastChunkEqual says that the last chunk of full length was equal. The next one then probably is.
 	lastChunkEqual bool

@@ -39,6 +39,8 @@ type site struct {
 	ended   chan error // gets the outcome of each resync
 	written []int64    // the offsets of the blocks that were written
 
+	resynced mirror.ResyncStatus // of the resync whose outcome was last sent to ended
+
 	mu  sync.Mutex // guards vol, and the sessions of the nodes
 	vol catalog.Volume
 }
@@ -183,8 +185,11 @@ func (s *site) takeOver(self int) {
 	}
 	var err error
 	s.m, err = mirror.Open(s.t.Context(), mirror.Config{Params: p, Sessions: s, Catalog: s, Budget: s.budget,
-		Log:      slog.New(slog.DiscardHandler),
-		Resynced: func(_ ids.Node, _ mirror.ResyncStatus, err error) { s.ended <- err }})
+		Log: slog.New(slog.DiscardHandler),
+		Resynced: func(_ ids.Node, status mirror.ResyncStatus, err error) {
+			s.resynced = status
+			s.ended <- err
+		}})
 	s.ok(err)
 }
 

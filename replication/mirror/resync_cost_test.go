@@ -117,6 +117,29 @@ func TestFullCopyHasNoDigests(t *testing.T) {
 	s.wantEqual()
 }
 
+func TestResyncCountsNoHolesAsProgress(t *testing.T) {
+	const writes, chunk = 5, 256 << 10
+
+	for name, isEmpty := range map[string]bool{"a new replica": true, "a replica that was away": false} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			s.stop(1)
+			s.scatter(writes)
+			s.start(1)
+			if isEmpty {
+				s.provision(1, peer.Reset)
+			}
+
+			s.beginResync(isEmpty)
+			s.ok(<-s.ended)
+
+			if got := s.resynced; got.Total <= 0 || got.Total > writes*chunk || got.Done != got.Total {
+				t.Errorf("expected all of at most %d bytes, got %d of %d", writes*chunk, got.Done, got.Total)
+			}
+		})
+	}
+}
+
 // fewChunks is a budget that allows a number of chunks, and then no more.
 type fewChunks struct{ left atomic.Int64 }
 

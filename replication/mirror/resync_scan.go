@@ -57,7 +57,7 @@ func (c *Core) scanVolume(rs *resync) {
 
 // moveTo moves the cursor to the beginning of a window.
 func (rs *resync) moveTo(w *window) {
-	rs.cursor, rs.scanned, w.unwritten = w.base, rs.scanned+w.unwritten, 0
+	rs.cursor, rs.total, w.unwritten = w.base, rs.total-w.unwritten, 0
 }
 
 // scanWindow begins to copy the chunks of a window, as many at a time as mayCopy allows. It returns true when all
@@ -72,9 +72,9 @@ func (c *Core) scanWindow(rs *resync, w *window) bool {
 				return false
 			}
 			c.copyChunk(rs, resyncing, off, n).reserved = is == reserved
+			rs.scanned += n
 		}
 		rs.cursor += n
-		rs.scanned += n
 		rs.estimator.add(c.now, rs.scanned, rs.total)
 	}
 	return rs.cursor >= w.end

@@ -130,4 +130,18 @@ func (c *Core) extentsAnswered(k *call, o outcome) {
 	if w.complete && w.isSkip {
 		w.endSkipAtData(c.t.Chunk)
 	}
+	if w.complete {
+		rs.total -= w.holeBytes(c.t.Chunk)
+	}
+}
+
+// holeBytes returns how many bytes of the window lie in chunks that are holes. The parameter chunk is their size.
+func (w *window) holeBytes(chunk int64) (n int64) {
+	for at := w.base; at < w.end; at += chunk {
+		if w.chunks[(at-w.base)/chunk] == hole {
+			n += min(chunk, w.end-at)
+		}
+	}
+
+	return n
 }

@@ -76,7 +76,7 @@ func (j *Jobs) restoreData(ctx context.Context, t *task, about catalog.RestoreJo
 	g := v.Restoring
 	lost, err := imagecopy.Copy(ctx, imagecopy.Config{From: image, To: to, Offset: g.Offset, Incomplete: g.Incomplete,
 		Zeros: g.Zeros, Clear: g.Switched, Pace: j.paceRestore(v.ID), Every: j.cfg.commitInterval,
-		Progress: func(done int64) { j.setProgress(t, done, image.Size()) },
+		Progress: func(done, total int64) { j.setProgress(t, done, total) },
 		Commit: func(offset, zeros int64) error {
 			return j.propose(ctx, catalog.RestoreProgress{RestoreJob: about, Offset: offset, Zeros: zeros})
 		}})

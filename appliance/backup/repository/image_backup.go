@@ -31,7 +31,8 @@ func (r *Repository) WriteImage(ctx context.Context, j ImageJob, src Source, pro
 		}
 		if progress != nil {
 			in.progress = func(done, read int64) {
-				progress(Progress{Done: done, Total: b.Size, Read: b.Read + read, Sent: b.Sent + s.sent()})
+				read += b.Read
+				progress(Progress{Done: read, Total: read + b.Size - done, Read: read, Sent: b.Sent + s.sent()})
 			}
 		}
 		out, err := s.writeImage(ctx, in)

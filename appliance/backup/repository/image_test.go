@@ -120,7 +120,7 @@ func TestCheckpoint(t *testing.T) {
 	var at Progress
 	b, err := r.WriteImage(t.Context(), j, s, func(p Progress) { at = p })
 	noError(t, err)
-	if b.Checkpoint || len(b.Unreadable) > 0 || b.Read != 2*minChunk || at.Done != m.size || at.Read != b.Read {
+	if b.Checkpoint || len(b.Unreadable) > 0 || b.Read != 2*minChunk || at.Done != b.Read || at.Total != b.Read {
 		t.Fatalf("%+v, %+v", b, at)
 	}
 	all, _ := r.List(t.Context())

@@ -60,7 +60,7 @@ func (w *shareWriter) begin(ctx context.Context, j ShareJob, src Source, than By
 	if err != nil {
 		return top, err
 	}
-	w.done.Total, top.name = int64(space.Total), "files"
+	w.done.Total, top.name = int64(space.Total-space.Free), "files"
 	if top.now, err = w.now.Peek(w.now.Root()); err != nil {
 		return top, err
 	}

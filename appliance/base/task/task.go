@@ -60,6 +60,28 @@ func Estimate(done, total, recent int64, took time.Duration) Progress {
 	return Progress{Done: done, Total: total, Seconds: took.Seconds() * float64(total-done) / float64(recent)}
 }
 
+// OfScan returns the progress of work that goes through a volume and skips its holes. It has handled some bytes of data
+// so far, and the rest of the volume may all be data.
+func OfScan(handled, rest int64) Progress {
+	return Progress{Done: handled, Total: handled + rest, Seconds: -1}
+}
+
+// Within lowers a Total that includes holes to the bytes of data that the volume has. That figure is up to a minute
+// old, and work goes by whole chunks. So some work is always left, and a figure that is far too low is ignored.
+func (p Progress) Within(data int64) Progress {
+	total := max(data, p.Done+p.Done/20+1)
+	if data == 0 || p.Done > 2*data || total >= p.Total {
+		return p
+	}
+
+	if p.Seconds > 0 {
+		p.Seconds *= float64(total-p.Done) / float64(p.Total-p.Done)
+	}
+	p.Total = total
+
+	return p
+}
+
 // ToAPI returns the task as the API has it.
 func (t Task) ToAPI() api.Task {
 	if t.Total == 0 && t.Seconds == 0 {

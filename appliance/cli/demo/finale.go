@@ -39,7 +39,7 @@ func (s *demoRun) restartKilledNode(ctx context.Context) error {
 				all = all && r.State == "in sync"
 				if r.Total > 0 {
 					copied = max(copied, r.Copied)
-					progress.Store(fmt.Sprintf("resync of %s: %s of %s looked at, %s copied", r.Node,
+					progress.Store(fmt.Sprintf("resync of %s: %s of %s done, %s copied", r.Node,
 						humanize.Size(r.Done),
 						humanize.Size(r.Total), humanize.Size(r.Copied)))
 				}

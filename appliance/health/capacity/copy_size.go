@@ -20,6 +20,15 @@ func (s Used) Allocated(v catalog.Volume) (bytes int64, known bool) {
 	return *used + *snapshots, true
 }
 
+// Data returns how many bytes of a volume are no holes, at most.
+func (s Used) Data(st *catalog.State, v catalog.Volume) int64 {
+	if used, _ := s.Of(v); used != nil && v.Source == nil {
+		return *used
+	}
+
+	return s.CopySize(st, v).Full
+}
+
 // AllocatedIn returns how many bytes the replica in a pool takes, with its snapshots, or 0 if that is not known.
 func (s Used) AllocatedIn(v ids.Volume, pool ids.Pool) int64 {
 	takes, _ := s.At(v, pool)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -106,7 +107,7 @@ func (c *copyProgress) addResync(g decommission, v catalog.Volume, s controller.
 
 	for _, r := range s.Resyncs {
 		if r.Node == node && r.Total > 0 {
-			c.bytesLeft = int64(float64(c.bytesLeft) * float64(r.Total-r.Done) / float64(r.Total))
+			c.bytesLeft = task.Progress{Done: r.Done, Total: r.Total}.Within(c.bytesLeft).Total - r.Done
 		}
 		if r.Node == node && r.State == "failed" {
 			c.obstacle = cmp.Or(c.obstacle, r.Err)

@@ -38,8 +38,8 @@ type Config struct {
 	Clear      bool  // the volume may have the bytes of another image, so a copy from 0 first makes it zeros
 	// Pace is the throttle: it blocks until the given number of bytes may be written.
 	Pace func(ctx context.Context, bytes int64) error
-	// Progress is called with the offset of each batch when the copying of that batch starts.
-	Progress func(offset int64)
+	// Progress is called when the copying of a batch starts, with the bytes of data before it and in the whole image.
+	Progress func(done, total int64)
 	// Commit saves a checkpoint: the Offset and Zeros from which an interrupted copy resumes. The field Every is the
 	// approximate interval between two calls of Commit.
 	Commit func(offset, zeros int64) error
@@ -65,6 +65,8 @@ type copier struct {
 	geometry block.Geometry // as it was at the beginning
 	writer   *blockwriter.Writer
 
+	done, total int64 // as in Config.Progress
+
 	mu   sync.Mutex // guards lost
 	lost Lost
 }
@@ -85,6 +87,7 @@ func Copy(ctx context.Context, cfg Config) (_ Lost, err error) {
 	if size > c.geometry.VisibleSize() || size%int64(c.geometry.Logical) != 0 {
 		return Lost{}, fmt.Errorf("%w: an image of %d bytes does not fit", ErrWrite, size)
 	}
+	err = c.countData(ctx)
 	for off := int64(0); c.Clear && c.Offset == 0 && off < size && err == nil; off += extentWindow {
 		err = cmp.Or(c.submit(&block.Request{Op: block.Zero, Off: off, Len: min(extentWindow, size-off)}), ctx.Err())
 	}
@@ -99,6 +102,25 @@ func Copy(ctx context.Context, cfg Config) (_ Lost, err error) {
 	}
 	slices.SortFunc(c.lost.Ranges, func(a, b block.Extent) int { return cmp.Compare(a.Off, b.Off) })
 	return c.lost, err
+}
+
+// countData finds out how much data the image has, and how much of that was copied earlier.
+func (c *copier) countData(ctx context.Context) error {
+	for off, size := int64(0), c.From.Size(); off < size; off += extentWindow {
+		all, err := c.batches(ctx, off, min(off+extentWindow, size))
+		if err != nil {
+			return err
+		}
+
+		for _, x := range all {
+			c.total += x.Len
+			if x.Off < c.Offset {
+				c.done += x.Len
+			}
+		}
+	}
+
+	return nil
 }
 
 // copyUntilCommit copies from off until the image ends, or a commit is due. It returns the offset before which all
@@ -128,7 +150,8 @@ func (c *copier) copyUntilCommit(ctx context.Context, off int64) (int64, error) 
 				bug.CompareAndSwap(nil, panicguard.Catch(func() { err = c.copyBatch(ctx, x) }))
 				return err
 			})
-			c.Progress(x.Off)
+			c.Progress(c.done, c.total)
+			c.done += x.Len
 			if time.Since(began) >= c.Every {
 				return x.Off + x.Len, work.Wait()
 			}

@@ -93,9 +93,31 @@ func (v *volume) Submit(r *block.Request) {
 
 // config commits after each batch, and begins the next copy there.
 func config(from Image, to block.Device) *Config {
-	c := &Config{From: from, To: to, Pace: func(context.Context, int64) error { return nil }, Progress: func(int64) {}}
+	c := &Config{From: from, To: to, Pace: func(context.Context, int64) error { return nil },
+		Progress: func(int64, int64) {}}
 	c.Commit = func(offset, zeros int64) error { c.Offset, c.Zeros = offset, zeros; return nil }
 	return c
+}
+
+func TestProgressCountsOnlyData(t *testing.T) {
+	from := newImage()
+	const total = batchSize + zeroGranularity + 512 // The first batch has data at both ends.
+
+	for offset, want := range map[int64][]int64{0: {0, batchSize, total - 512}, 2 * batchSize: {total - 512}} {
+		var got []int64
+		c := config(from, newVolume(from.Size()))
+		c.Offset = offset
+		c.Progress = func(done, all int64) {
+			got = append(got, done)
+			if all != total {
+				t.Errorf("from %d: expected %d bytes in all, got %d", offset, total, all)
+			}
+		}
+
+		if _, err := Copy(t.Context(), *c); err != nil || !slices.Equal(got, want) {
+			t.Errorf("from %d: expected the progress %v, got %v and %v", offset, want, got, err)
+		}
+	}
 }
 
 // buggy is an image that panics when it is read.

@@ -75,10 +75,8 @@ func (b *Backend) usage(ctx context.Context, st *catalog.State) harms.Usage {
 	}
 
 	uncertainty := func(id ids.Volume) string {
-		served, hadOutage := b.Controller.ServedSinceOutage(id)
-
 		switch {
-		case hadOutage && served < reconnectTime:
+		case b.MayBeReconnecting(id):
 			return "hosts may still be reconnecting after an interruption"
 		case len(recent.Silent) > 0 && !st.Volumes[id].Share:
 			return humanize.Names(recent.Silent) + " did not answer"
@@ -113,4 +111,11 @@ func sessionUses(st *catalog.State, sessions []api.Session) (all []harms.Use) {
 	}
 
 	return all
+}
+
+// MayBeReconnecting tells whether a volume may have users that have not come back since its last outage.
+func (b *Backend) MayBeReconnecting(id ids.Volume) bool {
+	served, hadOutage := b.Controller.ServedSinceOutage(id)
+
+	return hadOutage && served < reconnectTime
 }

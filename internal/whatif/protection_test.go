@@ -391,3 +391,15 @@ func BenchmarkReductionsOfThousandVolumes(b *testing.B) {
 		was.Reductions(is.State)
 	}
 }
+
+// An intruder can add a receiver that delivers, too.
+func TestRemovingAReceiverIsAReductionAlthoughAnotherOneDelivers(t *testing.T) {
+	before, after := newOffice().protection(), newOffice().protection()
+	successor := catalog.Receiver{Name: "new", URL: "https://example.org/", MinLevel: "warning", Weekly: true}
+	before.State.Receivers[successor.Name] = successor
+	after.State.Receivers = map[string]catalog.Receiver{successor.Name: successor}
+
+	if got := before.Reductions(after.State); len(got) != 1 || got[0].Receiver != "ops" {
+		t.Errorf("expected the removal of ops as the only reduction, got %+v", got)
+	}
+}

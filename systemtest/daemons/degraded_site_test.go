@@ -48,6 +48,36 @@ func TestVolumesBeginDegradedAndBecomeWhole(t *testing.T) {
 	})
 }
 
+func TestVolumeBeginsDegradedWhileADiskIsDead(t *testing.T) {
+	t.Parallel()
+
+	s := testsite.New(t, testsite.Options{Nodes: 3, Witness: true})
+	broken := 1 - s.Index(s.AwaitHealthy().Leader)
+	pool := s.Nodes[broken].Config.Pools[0]
+
+	s.Must(s.Kill(broken))
+	s.Must(os.Rename(pool, pool+".dead"))
+	s.Must(s.Start(broken))
+	s.AwaitStatus("the disk's failure", func(st api.Status) bool { return testsite.HasAlert(st, "pool-failed") })
+
+	expectText(t, "the output", s.Insist("volume create vm --size 16M"), "only one copy instead of 2")
+}
+
+func TestModeOfAShareIsAskedAboutWhileItsUsersMayBeReconnecting(t *testing.T) {
+	t.Parallel()
+
+	s := testsite.New(t, testsite.Options{Nodes: 1, NFS: true})
+	s.Insist("share create office --size 64M --replicas 1 --for people")
+	s.Run("share export office --client 127.0.0.0/8 --insecure")
+
+	s.Must(s.Kill(0))
+	s.Must(s.Start(0))
+
+	s.Insist("share set office --mode 755" + acceptNoHarm)
+	s.Refuses("may still be reconnecting", "share set office --mode 770"+acceptNoHarm)
+	s.Run("share set office --mode 770 --accept cuts-host")
+}
+
 func TestLoneReplicasAndKnownWarningsHinderNoWork(t *testing.T) {
 	t.Parallel()
 

@@ -150,6 +150,8 @@ type Manager struct {
 	polledPools atomic.Pointer[[]capacity.Pool]
 	// polledReports has all answers of that poll, or is nil.
 	polledReports atomic.Pointer[map[ids.Node][]poolReport]
+	// lastSeen maps the id of each pool to its capacity.Pool, as this node last saw it work.
+	lastSeen sync.Map
 	// measured has the volumes that CopySizes has measured lately.
 	measured recentVolumes
 	// nothingToMove is the state in which the latest plan of moves was final and empty, or is nil.

@@ -124,7 +124,12 @@ func (m *Manager) UsedSpace() capacity.Used {
 func (m *Manager) growthLoop() base.Loop {
 	return base.Loop{Name: "pool-growth", Every: time.Minute, AtOnce: true, StopTimeout: 2 * time.Second,
 		While: func() bool { return m.growth != nil && !m.cfg.Cluster.Witness() },
-		Step:  func(context.Context) error { m.measureOwnPools(); return nil }}
+		Step: func(ctx context.Context) error {
+			m.measureOwnPools()
+			m.pollPools(ctx, time.Second) // If the leader dies, its successor needs the sizes of its pools.
+
+			return nil
+		}}
 }
 
 func (m *Manager) measureOwnPools() {

@@ -55,6 +55,7 @@ type Space interface {
 type Provisioning interface {
 	OverSubscription() float64
 	ProvisioningNow(ctx context.Context, back ids.Volume) capacity.Provisioning
+	ProvisioningWithAbsent(ctx context.Context) capacity.Provisioning
 	Unlimited(ctx context.Context, over bool) bool
 	LimitsNow(ctx context.Context, over bool) []catalog.ProvisionLimit
 }

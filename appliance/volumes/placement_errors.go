@@ -113,7 +113,7 @@ func (b *Backend) explainCreateError(ctx context.Context, req controller.CreateV
 		!errors.As(explained, &e) {
 		return explained
 	}
-	now := b.Storage.ProvisioningNow(ctx, ids.Volume{})
+	now := b.Storage.ProvisioningWithAbsent(ctx)
 	now.Pools = slices.DeleteFunc(now.Pools, func(p capacity.Pool) bool {
 		return !req.Volume.AllowsClass(p.ClassIn(now.State))
 	})

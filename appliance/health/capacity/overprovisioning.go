@@ -58,6 +58,29 @@ func (p Provisioning) Exceeded(places []catalog.Place, more int64) (q Pool, foun
 	return q, false
 }
 
+// LacksRoomFor tells whether the limit leaves too few nodes for the replicas of a new volume. A pool of unknown size
+// may take it. If the parameter on lists nodes, only these are considered.
+func (p Provisioning) LacksRoomFor(v catalog.Volume, replicas int, on []ids.Node) bool {
+	exceeded, roomy := map[ids.Node]bool{}, map[ids.Node]bool{}
+
+	for _, n := range p.State.Nodes {
+		for _, q := range n.Pools {
+			_, wouldExceed := p.Exceeded([]catalog.Place{{Pool: q.ID}}, v.Size)
+
+			switch {
+			case n.Draining, q.Draining, !v.AllowsClass(p.State.ClassOf(q.ID)):
+			case len(on) > 0 && !slices.Contains(on, n.ID):
+			case wouldExceed:
+				exceeded[n.ID] = true
+			default:
+				roomy[n.ID] = true
+			}
+		}
+	}
+
+	return len(exceeded) > 0 && len(roomy) < replicas
+}
+
 // LargestGrown returns the largest size to which volume v could grow without any of its pools exceeding the
 // over-provisioning limit. The parameter limit caps the result.
 func (p Provisioning) LargestGrown(v catalog.Volume, limit int64) int64 {

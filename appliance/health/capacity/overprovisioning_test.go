@@ -89,3 +89,28 @@ func TestTrashCounts(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyPoolsOfKnownSizeLackRoom(t *testing.T) {
+	st := &catalog.State{Nodes: map[ids.Node]catalog.Node{}}
+	for i := range byte(3) {
+		st.Nodes[ids.Node{i}] = catalog.Node{ID: ids.Node{i}, Pools: []catalog.Pool{{ID: ids.Pool{i}}}}
+	}
+	p := Provisioning{State: st, Ratio: 2, Pools: []Pool{{ID: ids.Pool{0}, Size: 100}, {ID: ids.Pool{1}, Size: 10}}}
+
+	for name, c := range map[string]struct {
+		size     int64
+		replicas int
+		on       []ids.Node
+		want     bool
+	}{
+		"it fits everywhere":           {20, 3, nil, false},
+		"one pool is too small":        {21, 3, nil, true},
+		"the unknown pool may take it": {21, 2, nil, false},
+		"the small pool is named":      {21, 2, []ids.Node{{0}, {1}}, true},
+		"there are too few nodes":      {20, 4, nil, false},
+	} {
+		if got := p.LacksRoomFor(catalog.Volume{Size: c.size}, c.replicas, c.on); got != c.want {
+			t.Errorf("%s: expected a lack of room: %v, got %v", name, c.want, got)
+		}
+	}
+}

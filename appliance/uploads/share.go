@@ -96,8 +96,10 @@ func (s share) locate(file string) (nfs.File, nfs.Name, error) {
 // explain turns the error of an operation on a file or directory into one for the client.
 func (s share) explain(file string, err error) error {
 	switch {
-	case errors.Is(err, nfs3.ErrNoEnt), errors.Is(err, nfs3.ErrNotDir), errors.Is(err, nfs3.ErrStale):
-		return api.Errorf(api.ErrNotFound.In("path"), "", "%s has nothing suitable at %.200q", s.volume.Name, file)
+	case errors.Is(err, nfs3.ErrNoEnt), errors.Is(err, nfs3.ErrStale):
+		return api.Errorf(api.ErrNotFound.In("path"), "", "%s has no file or folder %.200q", s.volume.Name, file)
+	case errors.Is(err, nfs3.ErrNotDir):
+		return api.Errorf(api.ErrNotFound.In("path"), "", "%s has no folder %.200q", s.volume.Name, file)
 	case errors.Is(err, nfs3.ErrExist), errors.Is(err, nfs.ErrMoved):
 		return api.Errorf(api.ErrConflict.For(api.ReasonNameTaken).In("path"),
 			"no file is overwritten: choose another name", "%s has a file %.200q already", s.volume.Name, file)

@@ -144,7 +144,7 @@ func (s *State) checkInitiatorsFree(h Host) error {
 		}
 		for _, o := range s.Hosts {
 			if o.Name != h.Name && slices.Contains(o.IQNs, iqn) {
-				return fault.In("iqns", fmt.Errorf("%s is host %s: %w", iqn, o.Name, ErrNameTaken))
+				return fault.In("iqns", fault.Because(ErrNameTaken, "the initiator %s belongs to host %s", iqn, o.Name))
 			}
 		}
 	}

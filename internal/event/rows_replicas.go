@@ -273,8 +273,8 @@ func removedText(a Args) string {
 	case a.Case != Pools:
 		return expelledText(a)
 	case a.Others > 0:
-		return fmt.Sprintf("pools are out of reach (%d), and %d of their volumes have no other replica in sync: "+
-			"hosts wait for these until the pools are back. pmsapp status shows which nodes and disks to look at",
+		return fmt.Sprintf("pools are out of reach (%d), and %d of their volumes have no replica in sync at hand: "+
+			"hosts wait for these until such a replica answers. pmsapp status shows which nodes and disks to look at",
 			a.Count, a.Others)
 	case a.Count > 1:
 		return fmt.Sprintf("%d pools are out of reach: their volumes go on with their other replicas, and the pools "+

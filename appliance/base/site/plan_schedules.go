@@ -17,6 +17,7 @@ import (
 func (p *planner) planSchedule(x Schedule) {
 	n := catalog.Schedule{ID: x.ID, Name: x.Name, Volumes: x.Volumes, Times: x.Times, Keep: x.Keep, Paused: true,
 		LockDays: x.LockDays}
+	formerName := x.Name
 	why := reasonIf(x.Paused, "it was paused at the old site, too")
 	if there, _ := p.st.ScheduleNamed(x.Name); there.ID != x.ID && settings.IsFirstSchedule(there) {
 		if x.BackupTo == "" && settings.IsFirstSchedule(n) {
@@ -35,7 +36,7 @@ func (p *planner) planSchedule(x Schedule) {
 	case err == nil:
 		p.addStep("schedule", n.Name, api.StepSkipped, "this cluster has another schedule of that name", nil)
 	case x.BackupTo != "" && n.BackupTo.IsZero():
-		p.addStep("schedule", n.Name, api.StepSkipped,
+		p.addStep("schedule", formerName, api.StepSkipped,
 			fmt.Sprintf("it made backups to %.100s, which this cluster lacks, "+
 				"or has only as it was in the past", x.BackupTo), nil)
 	default:

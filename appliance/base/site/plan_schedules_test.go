@@ -36,3 +36,15 @@ func TestScheduleOfSetUp(t *testing.T) {
 		}
 	}
 }
+
+func TestScheduleThatIsLeftOutKeepsItsName(t *testing.T) {
+	first := settings.FirstSchedule("")
+	first.ID = ids.New()
+	p := planner{st: &catalog.State{Schedules: map[ids.ID]catalog.Schedule{first.ID: first}}}
+
+	p.planSchedule(Schedule{ID: ids.New(), Name: first.Name, BackupTo: "nas"})
+
+	if got := p.steps[0].SiteStep; got.Name != first.Name {
+		t.Errorf("expected that the step names %s, got %+v", first.Name, got)
+	}
+}

@@ -126,8 +126,8 @@ func FlappingWarnings(t config.Timeouts, p Profile) (out []string) {
 	}
 	if h := t.Hosts; h.NoopInterval > 0 {
 		own := p.Timeouts.Hosts
-		warn("hosts.noop_timeout", own.NoopTimeout/2, "a "+p.Name+
-			" host that is busy for a moment would be sent away, and take its load to another path")
+		warn("hosts.noop_timeout", own.NoopTimeout/2, "a host of the profile "+p.Name+
+			" that is busy for a moment would be sent away, and take its load to another path")
 		warn("hosts.recovery_timeout", own.Recovery/2, "the same would happen to hosts with commands in flight")
 	}
 	const busy = "the leader would go on without a node that is only busy for a moment, and copy its replicas again"

@@ -120,7 +120,7 @@ for (const [query, title, detail] of [
   ['replace disk', 'Replace a disk', 'Guide'], ['disk failed', 'Replace a disk', 'Guide'], ['a drive has died', 'Replace a disk', 'Guide'],
   ['node failed', 'Replace a node', 'Guide'], ['pool is full', 'Free up space in a pool', 'Guide'], ['rename', 'Rename…', 'vm1'],
   ['snapshot all', 'Snapshot all disks…', 'Guest 100'], ['rename file', 'Rename a file…', 'documents'],
-  ['delete file', 'Delete a file…', 'documents'], ['second initiator', 'Initiators and CHAP…', 'esx1'],
+  ['delete file', 'Delete a file…', 'documents'], ['second initiator esx1', 'Initiators and CHAP…', 'esx1'],
   ['esx1 timeouts', 'Set timeouts for one host…', 'Failover'], ['address groups', 'Address groups'],
 ]) {
   test(`"${query}" finds "${title}" first`, async () => {

@@ -153,14 +153,14 @@ func TestAcceptAnswersTheQuestionWhoseHarmItNames(t *testing.T) {
 		"standby delete monday --accept reduces-protection":                 true,
 		"volume purge old --accept " + allKinds:                             false,
 	} {
-		o, said := &office{}, &strings.Builder{}
+		o, output := &office{}, &strings.Builder{}
 		flags, _ := serveAPI(t, o)
 
 		Run(t.Context(), append(strings.Fields(command), flags...),
-			Streams{In: strings.NewReader(""), Out: said, Err: said})
+			Streams{In: strings.NewReader(""), Out: output, Err: output})
 
 		if (len(o.took()) > 0) != isAnswered {
-			t.Errorf("%s: expected a change: %v, got %q and %q", command, isAnswered, o.took(), said)
+			t.Errorf("%s: expected a change: %v, got %q and %q", command, isAnswered, o.took(), output)
 		}
 	}
 }

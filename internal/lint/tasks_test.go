@@ -32,6 +32,7 @@ var longWork = map[string]string{
 	"controller.RollbackStatus": "Restore",
 	"repository.Progress":       "Backup",
 	"jobs.progress":             "Backup",
+	"imagecopy.copier":          "BackupRestore",
 	"api.BackupJob":             "Backup",
 	"api.DiskEncryption":        "DiskEncryption",
 

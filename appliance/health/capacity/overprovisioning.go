@@ -58,10 +58,10 @@ func (p Provisioning) Exceeded(places []catalog.Place, more int64) (q Pool, foun
 	return q, false
 }
 
-// LacksRoomFor tells whether the limit leaves too few nodes for the replicas of a new volume. A pool of unknown size
+// IsTooSmallFor tells whether the limit leaves too few nodes for the replicas of a new volume. A pool of unknown size
 // may take it. If the parameter on lists nodes, only these are considered.
-func (p Provisioning) LacksRoomFor(v catalog.Volume, replicas int, on []ids.Node) bool {
-	exceeded, roomy := map[ids.Node]bool{}, map[ids.Node]bool{}
+func (p Provisioning) IsTooSmallFor(v catalog.Volume, replicas int, on []ids.Node) bool {
+	exceeded, fitting := map[ids.Node]bool{}, map[ids.Node]bool{}
 
 	for _, n := range p.State.Nodes {
 		for _, q := range n.Pools {
@@ -73,12 +73,12 @@ func (p Provisioning) LacksRoomFor(v catalog.Volume, replicas int, on []ids.Node
 			case wouldExceed:
 				exceeded[n.ID] = true
 			default:
-				roomy[n.ID] = true
+				fitting[n.ID] = true
 			}
 		}
 	}
 
-	return len(exceeded) > 0 && len(roomy) < replicas
+	return len(exceeded) > 0 && len(fitting) < replicas
 }
 
 // LargestGrown returns the largest size to which volume v could grow without any of its pools exceeding the

@@ -90,7 +90,7 @@ func TestTrashCounts(t *testing.T) {
 	}
 }
 
-func TestOnlyPoolsOfKnownSizeLackRoom(t *testing.T) {
+func TestOnlyPoolsOfKnownSizeAreTooSmall(t *testing.T) {
 	st := &catalog.State{Nodes: map[ids.Node]catalog.Node{}}
 	for i := range byte(3) {
 		st.Nodes[ids.Node{i}] = catalog.Node{ID: ids.Node{i}, Pools: []catalog.Pool{{ID: ids.Pool{i}}}}
@@ -109,8 +109,8 @@ func TestOnlyPoolsOfKnownSizeLackRoom(t *testing.T) {
 		"the small pool is named":      {21, 2, []ids.Node{{0}, {1}}, true},
 		"there are too few nodes":      {20, 4, nil, false},
 	} {
-		if got := p.LacksRoomFor(catalog.Volume{Size: c.size}, c.replicas, c.on); got != c.want {
-			t.Errorf("%s: expected a lack of room: %v, got %v", name, c.want, got)
+		if got := p.IsTooSmallFor(catalog.Volume{Size: c.size}, c.replicas, c.on); got != c.want {
+			t.Errorf("%s: expected that the pools are too small: %v, got %v", name, c.want, got)
 		}
 	}
 }

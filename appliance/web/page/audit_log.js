@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { want } from './store.js'
 import { ago, digits, time } from './format.js'
-import { badge, hintLine, table, whenLoaded } from './parts.js'
+import { badge, hintLine, table, unbroken, whenLoaded } from './parts.js'
 import { choose, query } from './list.js'
 import { manualLink } from './manual_links.js'
 
@@ -70,6 +70,6 @@ function row(e) {
   const result = e.result === 'ok' ? badge('good', 'done') : e.result === 'unfinished' ? badge('quiet', 'not finished')
     : e.result === 'cancelled' ? badge('quiet', 'cancelled') : badge('bad', failures[e.result] ?? 'failed')
   return { key: String(e.number), cells: [h('time', { datetime: e.time, title: ago(e.time) }, time(e.time)),
-    e.who ?? 'somebody', e.from ?? '',
+    e.who ?? 'somebody', unbroken(e.from),
     h('div', {}, e.action, hint.map(text => text && hintLine(text))), result] }
 }

@@ -2,7 +2,7 @@
 // The list of nodes, and changes of the whole cluster.
 import { h } from './dom.js'
 import { want } from './store.js'
-import { badge, loading, nodeLink, press, table } from './parts.js'
+import { badge, loading, nodeLink, press, table, unbroken } from './parts.js'
 import { callOf, may } from './roles.js'
 import { asks, sure } from './form.js'
 import { rowActions } from './menu.js'
@@ -54,8 +54,10 @@ export function nodes() {
 function nodeTable(s) {
   const own = knownHomes()
   const roomColumn = (/** @type {string | undefined} */ cell) => s.nodes.some(n => n.room) ? [cell] : []
-  const rows = s.nodes.map(n => ({ key: n.id, cells: [nodeLink(n.name), nodeState(n), nodeRole(n), ...roomColumn(n.room), [n.address, ...n.links ?? []].join(', '),
-    own?.addresses?.find(a => a.node === n.name)?.address, n.version, n.replicas, may('POST /v1/nodes/{name}/maintenance') && rowActions(n.name, Object.values(nodeActions(s, n)))] }))
+  const rows = s.nodes.map(n => ({ key: n.id, cells: [nodeLink(n.name), nodeState(n), nodeRole(n), ...roomColumn(n.room),
+    [n.address, ...n.links ?? []].map((address, i) => [i > 0 && ', ', unbroken(address)]),
+    unbroken(own?.addresses?.find(a => a.node === n.name)?.address), unbroken(n.version), n.replicas,
+    may('POST /v1/nodes/{name}/maintenance') && rowActions(n.name, Object.values(nodeActions(s, n)))] }))
 
   return card('Nodes', { key: 'nodes', icon: 'nodes', actions: own && addHomes(own) },
     table('Nodes', ['Name', 'State', 'Role', ...roomColumn('Room'), 'Address', 'Home address', 'Version', 'Replicas', ''], rows, 'There are no nodes.'))

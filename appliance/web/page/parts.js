@@ -12,6 +12,12 @@ export const badge = (kind, text) => h('span', { class: `badge ${kind}${text.len
 /** hintLine is a line of small print below a value. */
 export const hintLine = (...text) => h('div', { class: 'hint' }, text)
 
+/**
+ * unbroken keeps an address or a version in one line. A long one may break, so that it does not widen its table.
+ * @param {string} [text]
+ */
+export const unbroken = (text = '') => text && text.length <= 21 ? h('span', { class: 'whole' }, text) : text
+
 /** long is the number of rows from which on a table has a search field. */
 const long = 15
 

@@ -186,12 +186,12 @@ const guideEntries = () => [...guides].filter(([name]) => name !== 'warning' && 
   ({ title: guide.title, detail: 'Guide', keywords: `${guide.says} ${guideKeywords[name] ?? ''}`, sign: guide.icon, open: goTo(guideHref(name)) }))
 
 /**
- * pageActions returns the buttons of pages. One of them asks for a host, so the names of the given hosts find it, too.
+ * pageActions returns the buttons of pages. The names of the given hosts find those of a page that has their settings.
  * @type {(hosts?: string[]) => Entry[]}
  */
-const pageActions = (hosts = []) => places.flatMap(({ name, href, buttons = {} }) =>
+const pageActions = (hosts = []) => places.flatMap(({ name, href, buttons = {}, hasHostSettings }) =>
   Object.keys(buttons).filter(text => may(buttons[text])).map(text =>
-    ({ title: `${text}…`, detail: name, keywords: [keywordsOf(text), ...text === 'Set timeouts for one host' ? hosts : []].join(' '),
+    ({ title: `${text}…`, detail: name, keywords: [keywordsOf(text), ...hasHostSettings ? hosts : []].join(' '),
       sign: 'plus', open: () => pressOn(href, `${text}…`) })))
 
 /** @type {() => Entry[]} */

@@ -7,6 +7,7 @@
  * @property {string} href
  * @property {string} [keywords]
  * @property {string} [call]  that a user needs to see it
+ * @property {boolean} [hasHostSettings]  the name of a host finds its buttons, too
  * @property {Record<string, string>} [buttons]  are always there, so the search presses them
  * @property {Record<string, string>} [actions]  need a row or a certain state, so the search only opens their page
  */
@@ -74,6 +75,7 @@ export const places = [
   { name: 'Space', href: '#/settings?tab=space', keywords: 'over-subscription thin provisioning',
     buttons: { 'Change the settings for space': 'POST /v1/space' } },
   { name: 'Failover', href: '#/settings?tab=failover', keywords: 'timeouts drill test tune login logout recovery hold timeout noop nop interval',
+    hasHostSettings: true,
     buttons: { 'Apply a profile for your hosts': 'POST /v1/tunables', 'Change one timeout': 'POST /v1/tunables',
       'Set timeouts for one host': 'POST /v1/tunables' },
     actions: { 'Test failover': 'POST /v1/drill', 'Reset the timeouts of a host': 'POST /v1/tunables' } },

@@ -12,7 +12,7 @@ import { card } from './widgets.js'
 import { list } from './list.js'
 import { bulkAction } from './bulk_action.js'
 import { withHint } from './volume_columns.js'
-import { called } from './volume_owners.js'
+import { called, volumeHref } from './volume_owners.js'
 import { rowActions } from './menu.js'
 import { mayDeleteForGood } from './roles.js'
 
@@ -43,7 +43,8 @@ const confirmRestore = (t, overLimit = overSubscription()) => sure(`Restore ${t.
   fields: [{ name: 'as', label: 'Name', value: t.name, check: rules.volumeName }, overLimit.field],
   send: (/** @type {any} */ f) => ({ path: path('trash', t.id, 'restore'), body: { as: f.as, ...overLimit.body(f) } }),
   cli: (/** @type {any} */ f) => `pmsapp volume restore ${shell(t.name)}${f.as === t.name ? '' : ` --as ${shell(f.as)}`}${overLimit.flag(f)}`, more: overLimit.more,
-  done: (/** @type {any} */ v) => v.export_again && notice(`${v.name} is back`, ['It was deleted together with its exports. These commands make them again:',
+  done: (/** @type {any} */ v) => v.export_again && notice(`${v.name} is back`, [
+    h('span', {}, 'It was deleted together with its exports. Give it to its hosts on ', h('a', { href: volumeHref(v) }, 'its page'), ', or run these commands:'),
     ...v.export_again.map((/** @type {string} */ command) => h('div', {}, line(command)))]),
 })
 

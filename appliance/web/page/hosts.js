@@ -59,13 +59,12 @@ editing(loginForm, host, '/v1/hosts', all => all.find(x => x.name === host.name)
 /** @param {import('../api_types.js').Host} host */
 function loginForm(host) {
   const isOff = f => !!host.chap_user && !f.chap_user
-  const changedIQNs = f => f.iqns.join() === host.iqns.join() ? undefined : f.iqns
 
   return {
     key: `host-login-${host.name}`, button: 'Change host', fields: [initiatorsField(host.iqns), ...chapFields(host.chap_user, () => true)],
     send: f => ({ path: path('hosts', host.name, 'login'),
-      body: { iqns: changedIQNs(f), ...f.chap_secret ? { chap_user: f.chap_user, chap_secret: f.chap_secret } : {}, ...isOff(f) ? { no_chap: true } : {} } }),
-    cli: f => `pmsapp host set ${shell(host.name)}${(changedIQNs(f) ?? []).map(i => ` --iqn ${shell(i)}`).join('')}` +
+      body: { iqns: f.iqns, ...f.chap_secret ? { chap_user: f.chap_user, chap_secret: f.chap_secret } : {}, ...isOff(f) ? { no_chap: true } : {} } }),
+    cli: f => `pmsapp host set ${shell(host.name)}${f.iqns.map(i => ` --iqn ${shell(i)}`).join('')}` +
       (f.chap_secret ? ` --chap-user ${shell(f.chap_user)}` : isOff(f) ? ' --no-chap' : ''),
   }
 }

@@ -1,6 +1,6 @@
 // Forms, each of which makes one change, and questions before a change that cannot be undone.
 import { h } from './dom.js'
-import { Refused, change, get, id, once } from './api.js'
+import { Refused, change, id, once } from './api.js'
 import { runnable, sizeAsRead, wordsIn } from './format.js'
 import { known, refresh } from './store.js'
 import { callOf } from './roles.js'
@@ -138,7 +138,7 @@ export function form(f) {
 /**
  * editing describes a form that changes several values or a list of something that exists. Most calls replace all of
  * them. So the form reads the thing again before it sends, and changes only what its user has edited. If the thing is
- * gone, the node says so.
+ * gone, the node says so. Like the change itself, the reading waits for a leader.
  * @template T
  * @param {(thing: T) => any} describe  returns the description of the form, as form takes it
  * @param {T} shown  the thing as it is when the form opens
@@ -146,7 +146,7 @@ export function form(f) {
  * @param {(answer: any) => T | undefined | false} [find]  returns it from the answer, if that has more
  */
 export const editing = (describe, shown, path, find = answer => answer) =>
-  ({ ...describe(shown), reread: async () => describe(find(await get(path)) || shown) })
+  ({ ...describe(shown), reread: async () => describe(find(await change('GET', path)) || shown) })
 
 /** noteStart remembers the value of a field from which its user begins to edit. */
 function noteStart(x, input) {

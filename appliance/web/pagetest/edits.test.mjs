@@ -2,7 +2,7 @@
 // A form that is open undoes nothing that another admin changes meanwhile.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { go } from './browser.mjs'
+import { elapse, go, intercept, settle } from './browser.mjs'
 import { replay } from './recordings.mjs'
 import { dialog, field, fill, press, row, submit } from './user.mjs'
 
@@ -99,6 +99,23 @@ test('a change that no longer fits is not sent, and the form says why', async ()
 
   assert.deepEqual(await submit(form), [])
   assert.match(form.textContent, /Somebody else has changed this/)
+})
+
+test('an edit waits while the cluster elects a leader', async () => {
+  const hosts = (await replay('healthy'))['GET /v1/hosts']
+  await go('#/hosts')
+  await press('Addresses…', row('esx1'))
+
+  const sent = await intercept(async () => {
+    hosts.status = 503
+    dialog().querySelector('form').dispatchEvent({ type: 'submit' })
+    await settle()
+
+    hosts.status = 200
+    await elapse(1000)
+  })
+
+  assert.deepEqual(sent.map(request => request.path), ['/v1/hosts/esx1/addresses'])
 })
 
 test('a value that was sent once is sent again when the user takes it back', async () => {

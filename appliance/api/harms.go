@@ -129,8 +129,8 @@ func RefusalOf(harms []Harm) *Error {
 		texts = append(texts, h.Text)
 	}
 
-	hint := "nothing was changed; to accept that, use --yes, or send the header " + AcceptHeader + ": " +
-		joinKinds(KindsOf(harms))
+	hint := "nothing was changed; to accept that, use --yes, or --accept " + joinKinds(KindsOf(harms)) +
+		" (in REST, the header " + AcceptHeader + ")"
 	if slices.Contains(KindsOf(harms), EmptyVolume) {
 		hint = "nothing was changed; restore it first, or add --accept " + string(EmptyVolume) + ", which --yes does " +
 			"not include"

@@ -115,9 +115,7 @@ func (cmd siteDiffCmd) Run(e *env) error {
 	}
 
 	for _, s := range plan.Steps {
-		if s.Result != sitefile.Unchanged {
-			e.printSiteStep(s)
-		}
+		e.printSiteStep(s)
 	}
 
 	if err := cmp.Or(e.printSiteSummary(plan, "to create", "to change", "to remove"), incomplete); err != nil {

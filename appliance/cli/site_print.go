@@ -9,8 +9,9 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/cli/sitefile"
 )
 
+// printSiteStep prints a step, unless it leaves everything as it is. The summary counts those.
 func (e *env) printSiteStep(s sitefile.Step) {
-	if e.JSON {
+	if e.JSON || s.Result == sitefile.Unchanged {
 		return
 	}
 

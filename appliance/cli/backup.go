@@ -232,7 +232,7 @@ func (cmd backupDeleteCmd) Run(e *env) error {
 			return api.Errorf(api.ErrConflict, "name one with --from", "%d repositories have this backup", b.Copies)
 		}
 		effect := fmt.Sprintf("nobody can bring backup %s of %s back, which was made %s", b.Name, b.Volume, ago(b.Time))
-		if err := e.confirmAcceptable(api.ReducesProtection, effect, "Delete it?"); err != nil {
+		if err := e.confirmReduction(effect, "Delete it?"); err != nil {
 			return err
 		}
 		if err := c.DeleteBackup(e.ctx, stableBackupName(b)); err != nil {

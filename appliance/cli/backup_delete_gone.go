@@ -55,7 +55,7 @@ func (cmd backupDeleteGoneCmd) Run(e *env) error {
 			slices.Sort(names)
 			effect := fmt.Sprintf("nobody can bring %s back, of which %s has %s; --dry-run lists them", listSome(names),
 				from, plural(len(list.Backups), "backup"))
-			if err := e.confirmAcceptable(api.ReducesProtection, effect, "Delete them?"); err != nil {
+			if err := e.confirmReduction(effect, "Delete them?"); err != nil {
 				return err
 			}
 			if list, err = c.DeleteGoneBackups(e.ctx, from, api.DeleteGoneBackups{VolumeIDs: volumes}); err != nil {

@@ -123,9 +123,6 @@ func (o *office) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		answer = api.Snapshot{Volume: "vm1", Name: "hourly", By: "schedule"}
 	case r.URL.Path == "/v1/trash":
 		answer = []api.Trashed{{Name: "old"}, {Name: "gold", Readers: []api.Reader{{Volume: "web1"}}}}
-	case r.URL.Path == "/v1/shares/plain":
-		w.WriteHeader(http.StatusNotFound)
-		answer = map[string]any{"error": map[string]string{"code": "not-found", "message": "plain is no share"}}
 	case strings.HasPrefix(r.URL.Path, "/v1/shares/"):
 		answer = api.Share{Volume: s.Volumes[0], Rules: []api.ShareRule{{Client: "192.0.2.0/24",
 			Squash: "none"}}}
@@ -138,31 +135,6 @@ func (o *office) took() []string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return slices.Clone(o.changed)
-}
-
-func TestAcceptAnswersTheQuestionWhoseHarmItNames(t *testing.T) {
-	const allKinds = "cuts-host,widens-access,reduces-protection,unsafe-place"
-
-	for command, isAnswered := range map[string]bool{
-		"snapshot create vm1 --lock-until 2190-01-01 --accept unsafe-place": true,
-		"snapshot set vm1 s --lock-until 2190-01-01 --accept unsafe-place":  true,
-		"snapshot set vm1 s --lock-until 2190-01-01 --accept cuts-host":     false,
-		"volume take-kept-blocks images --accept widens-access":             true,
-		"volume take-kept-blocks images --accept cuts-host":                 false,
-		"volume take-kept-blocks plain --accept " + allKinds:                false,
-		"standby delete monday --accept reduces-protection":                 true,
-		"volume purge old --accept " + allKinds:                             false,
-	} {
-		o, output := &office{}, &strings.Builder{}
-		flags, _ := serveAPI(t, o)
-
-		Run(t.Context(), append(strings.Fields(command), flags...),
-			Streams{In: strings.NewReader(""), Out: output, Err: output})
-
-		if (len(o.took()) > 0) != isAnswered {
-			t.Errorf("%s: expected a change: %v, got %q and %q", command, isAnswered, o.took(), output)
-		}
-	}
 }
 
 // TestCommandsAsk: at a terminal, a command that destroys something says what, and does nothing unless the answer is

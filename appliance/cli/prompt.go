@@ -172,14 +172,14 @@ func (e *env) confirmIrreversible(effect, question string, check func() error) e
 	})
 }
 
-// confirmAcceptable is confirmIrreversible for a command whose harm has a kind. The acceptance of that kind answers
-// the question, too. A purge must not use it.
-func (e *env) confirmAcceptable(kind api.HarmKind, effect, question string) error {
+// confirmReduction is confirmIrreversible for a command that gives up backups or recovery points. The acceptance of
+// that harm answers the question, too. A purge must not use it.
+func (e *env) confirmReduction(effect, question string) error {
 	switch {
-	case slices.Contains(e.Accept, kind):
+	case slices.Contains(e.Accept, api.ReducesProtection):
 		return nil
 	case !e.Yes && e.promptTerminal() == nil:
-		return fmt.Errorf("%s: use --yes if that is what you want, or --accept %s", effect, kind)
+		return fmt.Errorf("%s: use --yes if that is what you want, or --accept %s", effect, api.ReducesProtection)
 	}
 
 	return e.confirmIrreversible(effect, question, nil)

@@ -211,7 +211,7 @@ func (cmd repositoryRemoveCmd) Run(e *env, c *api.Client) error {
 	if !r.Confirmed {
 		effect := "the cluster forgets the passphrase of " + r.Name + ", so only the recovery sheet opens its " +
 			"backups, and nobody has confirmed that sheet"
-		if err := e.confirmAcceptable(api.ReducesProtection, effect, "Remove it?"); err != nil {
+		if err := e.confirmReduction(effect, "Remove it?"); err != nil {
 			return err
 		}
 	}

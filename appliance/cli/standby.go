@@ -211,8 +211,8 @@ func (standbyDeleteCmd) examples() []example {
 }
 
 func (cmd standbyDeleteCmd) Run(e *env) error {
-	if err := e.confirmAcceptable(api.ReducesProtection,
-		"deleting a recovery point destroys the data that only it has", "Delete "+cmd.Point+"?"); err != nil {
+	if err := e.confirmReduction("deleting a recovery point destroys the data that only it has",
+		"Delete "+cmd.Point+"?"); err != nil {
 		return err
 	}
 	return e.call(func(c *api.Client) error {

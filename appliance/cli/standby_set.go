@@ -47,7 +47,7 @@ func (cmd standbySetCmd) Run(e *env, c *api.Client) error {
 		}
 
 		if len(preview.Pruned.Deleted)+len(preview.Pruned.Trimmed) > 0 {
-			if err := e.confirmAcceptable(api.ReducesProtection, "pruning "+text, "Prune now?"); err != nil {
+			if err := e.confirmReduction("pruning "+text, "Prune now?"); err != nil {
 				return err
 			}
 		}

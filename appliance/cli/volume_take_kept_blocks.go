@@ -24,19 +24,9 @@ func (volumeTakeKeptBlocksCmd) Help() string {
 		"it."
 }
 
-// confirm asks before the blocks are taken. In a share the former versions may show data of other files, which the
-// leader calls widens-access. For a volume there is no kind of harm.
-func (cmd volumeTakeKeptBlocksCmd) confirm(e *env, c *api.Client) error {
-	effect := "the unreadable blocks of " + cmd.Name + " get versions that may lack later writes"
-	if _, err := c.Share(e.ctx, cmd.Name); err == nil {
-		return e.confirmAcceptable(api.WidensAccess, effect, "Take them?")
-	}
-
-	return e.confirmIrreversible(effect, "Take them?", nil)
-}
-
 func (cmd volumeTakeKeptBlocksCmd) Run(e *env, c *api.Client) error {
-	if err := cmd.confirm(e, c); err != nil {
+	effect := "the unreadable blocks of " + cmd.Name + " get versions that may lack later writes"
+	if err := e.confirmIrreversible(effect, "Take them?", nil); err != nil {
 		return err
 	}
 

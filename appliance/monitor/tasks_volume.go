@@ -136,7 +136,7 @@ func (v Volume) scrubAndFlattenTasks() (out []task.Task) {
 	if s := v.Shown.Scrub; s != nil && (s.Running || s.Interrupted) {
 		t := v.task(api.TaskScrub, task.OfScrub(v.ID, s.Began))
 		t.Stop = api.CallOf(api.ScrubEndpoint, api.NewScrub{Stop: true}, v.Name)
-		t.Request = s.Request
+		t.Done, t.Total, t.Request = s.Done, s.Total, s.Request
 		if now := v.Mirror.Scrub; now != nil {
 			t.Progress = task.OfScan(now.Report.Bytes/int64(max(len(v.InSync), 1)), now.Total-now.Done).Within(v.Data)
 		}

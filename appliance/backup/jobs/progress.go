@@ -29,7 +29,7 @@ type progress struct {
 func (j *Jobs) setProgress(t *task, done, total int64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if p := t.progress; p.since.IsZero() || total > p.total || done < p.done {
+	if p := t.progress; p.since.IsZero() || done < p.done {
 		t.progress = progress{first: done, since: time.Now()}
 	}
 	t.progress.done, t.progress.total = done, total

@@ -32,7 +32,10 @@ func (r *Repository) WriteImage(ctx context.Context, j ImageJob, src Source, pro
 		if progress != nil {
 			in.progress = func(done, read int64) {
 				read += b.Read
-				progress(Progress{Done: read, Total: read + b.Size - done, Read: read, Sent: b.Sent + s.sent()})
+
+				// The rest of the image is taken to have as much to read as the part that is done.
+				left := float64(b.Size-done) * min(float64(read)/float64(max(done, 1)), 1)
+				progress(Progress{Done: read, Total: read + int64(left), Read: read, Sent: b.Sent + s.sent()})
 			}
 		}
 		out, err := s.writeImage(ctx, in)

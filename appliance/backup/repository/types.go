@@ -85,8 +85,7 @@ type ImageJob struct {
 
 // Progress says how far a job is.
 type Progress struct {
-	// Done and Total count bytes of data. The Total of an image shrinks as holes and unchanged ranges are passed. A
-	// check counts the sizes of its backups.
+	// Done and Total count bytes of data. The Total of an image is an estimate. A check counts its backups' sizes.
 	Done  int64 `json:"Done"`
 	Total int64 `json:"Total"`
 	// Read counts the bytes that were read from the snapshot, and Sent those that were uploaded.

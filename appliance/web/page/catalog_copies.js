@@ -46,7 +46,8 @@ const actionsOf = copies => [
 
 /** @param {NodeCatalogCopies} now */
 const openCopiesForm = now => sure('Copy the backups', "The backups have the cluster's settings and the names of files, so choose a place that nobody else can read.",
-  editing(copiesForm, now, '/v1/catalog/copies', (/** @type {CatalogCopies} */ copies) => copies.nodes[0]))
+  // The form cannot keep another admin's new server, because the answer lacks its password.
+  editing(copiesForm, now, '/v1/catalog/copies', (/** @type {CatalogCopies} */ { nodes }) => nodes[0].server === now.server && nodes[0]))
 
 /** @param {NodeCatalogCopies} now */
 const copiesForm = now => ({

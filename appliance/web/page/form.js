@@ -138,31 +138,45 @@ export function form(f) {
 /**
  * editing describes a form that changes several values or a list of something that exists. Most calls replace all of
  * them. So the form reads the thing again before it sends, and changes only what its user has edited. If the thing is
- * gone, the node says so. Like the change itself, the reading waits for a leader.
+ * gone, nothing is sent, because some calls would create it again. Like the change, the reading waits for a leader.
  * @template T
  * @param {(thing: T) => any} describe  returns the description of the form, as form takes it
  * @param {T} shown  the thing as it is when the form opens
  * @param {string} path  of the call that reads it
  * @param {(answer: any) => T | undefined | false} [find]  returns it from the answer, if that has more
  */
-export const editing = (describe, shown, path, find = answer => answer) =>
-  ({ ...describe(shown), reread: async () => describe(find(await change('GET', path)) || shown) })
+export function editing(describe, shown, path, find = answer => answer) {
+  async function reread() {
+    const present = find(await change('GET', path))
+    if (shown && !present) throw changedMeanwhile()
+
+    return describe(present || shown)
+  }
+
+  return { ...describe(shown), reread }
+}
+
+const changedMeanwhile = () =>
+  new Refused(409, { message: 'Somebody else has changed this meanwhile, so nothing was saved.', hint: 'Close the form, and open it again.' })
 
 /** noteStart remembers the value of a field from which its user begins to edit. */
 function noteStart(x, input) {
-  if (x.type !== 'note') Object.assign(input, { before: value(x, input), isEdited: false })
+  if (x.type !== 'note') Object.assign(input, { before: value(x, input), isEdited: false, sent: [] })
 }
 
 /**
- * editsOf returns what the user has edited, as {before, after} by the names of the fields. An edit that was sent stays
- * one when the user takes it back, because the change may have been made although the form showed an error.
+ * editsOf returns what the user has edited, as {before, sent, after} by the names of the fields. An edit that was sent
+ * stays one when the user takes it back, because the change may have been made although the form showed an error.
  */
 function editsOf(fields, inputs, values) {
   const edits = new Map()
   for (const x of fields.filter(x => x.type !== 'note' && shows(x, values))) {
     const input = inputs[x.name]
     input.isEdited ||= JSON.stringify(values[x.name]) !== JSON.stringify(input.before)
-    if (input.isEdited) edits.set(x.name, { before: input.before, after: values[x.name] })
+    if (!input.isEdited) continue
+
+    edits.set(x.name, { before: input.before, sent: input.sent, after: values[x.name] })
+    input.sent = [...input.sent, values[x.name]]
   }
 
   return edits
@@ -177,9 +191,7 @@ function withEdits(fields, edits) {
     values[x.name] = shows(x, values) ? edited(present, edits.get(x.name)) : nothing(x)
   }
 
-  if (inputs.some(x => shows(x, values) ? faultOf(x, values) : edits.has(x.name))) {
-    throw new Refused(409, { message: 'Somebody else has changed this meanwhile, so nothing was saved.', hint: 'Close the form, and open it again.' })
-  }
+  if (inputs.some(x => shows(x, values) ? faultOf(x, values) : edits.has(x.name))) throw changedMeanwhile()
 
   return values
 }
@@ -189,8 +201,14 @@ function edited(present, edit) {
   if (!edit) return present
   if (!Array.isArray(present)) return edit.after
 
-  const kept = present.filter(entry => edit.after.includes(entry) || !edit.before.includes(entry))
-  return [...new Set([...kept, ...edit.after.filter(entry => !edit.before.includes(entry))])]
+  const earlier = [edit.before, ...edit.sent]
+  const kept = present.filter(entry => edit.after.includes(entry) || !earlier.some(list => list.includes(entry)))
+  const added = edit.after.filter(entry => !earlier.every(list => list.includes(entry)))
+
+  // An empty list often means "anybody", and neither admin has chosen that.
+  if (edit.after.length && !kept.length && !added.length) throw changedMeanwhile()
+
+  return [...new Set([...kept, ...added])]
 }
 
 /**

@@ -79,7 +79,7 @@ export function inviteSteps(p, { invited }, there) {
     { title: 'Make an invitation', done: !!invitation || isPaired,
       says: h('p', {}, 'The sites must reach each other at port 7443, through ', manualLink('STANDBY#a-vpn-with-wireguard', 'a VPN'), '.'),
       body: () => ['standby', 'promoting', 'demoted', 'unconfirmed'].includes(p.role) ? note('busy', 'Only a site that serves its volumes can invite a standby.')
-        : [p.role === 'invited' && note('busy', 'An invitation is waiting to be used. A new one replaces it.'), form(editing(inviteForm, p, '/v1/status', s => s.standby))] },
+        : [p.role === 'invited' && note('busy', 'An invitation is waiting to be used. A new one replaces it.'), form(editing(inviteForm, p, '/v1/status', s => s.standby ?? p))] },
     { title: 'Enter it at the other site', done: isPaired && `${peerOf(p)} is the standby.`, body: () => invitation && showInvitation(invitation),
       says: `In its web interface, open Protection, Standby site, "${there}".` },
     firstCopyStep(p, isPaired)]

@@ -14,7 +14,7 @@ export const confirmHarms = harms => new Promise(resolve => {
   const dialog = h('dialog', { 'aria-label': title, class: 'harms' },
     h('h2', {}, title),
     harms.map(harm => h('p', { class: 'error' }, `Warning: ${harm.text}.`)),
-    harms.some(harm => harm.initiators) && h('p', {}, 'In the form, these are the fields "Addresses" and "CHAP user".'),
+    harms.some(harm => harm.initiators) && h('p', {}, 'To prevent that, give it addresses or a CHAP user.'),
     h('p', {}, 'Nothing was changed yet.'),
     h('div', { class: 'end' },
       h('button', { type: 'button', class: 'danger', onclick: () => dialog.close('accepted') }, 'Go on all the same'),

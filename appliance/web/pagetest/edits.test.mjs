@@ -101,6 +101,34 @@ test('a change that no longer fits is not sent, and the form says why', async ()
   assert.match(form.textContent, /Somebody else has changed this/)
 })
 
+/** @type {Record<string, Omit<Case, 'sent'>>} */
+const conflicts = {
+  'an export that was ended': { opened: ['#/volumes/vm1', 'Change access…'], answer: '/v1/status',
+    find: status => status.volumes.find((/** @type {{name: string}} */ v) => v.name === 'vm1'), meanwhile: { lun: undefined }, typed: { read_only: true } },
+  'a list that two admins have emptied together': { opened: ['#/hosts', 'Addresses…', 'esx1'], answer: '/v1/hosts', find: first,
+    before: { addresses: ['192.0.2.1', '192.0.2.2'] }, meanwhile: { addresses: ['192.0.2.2'] }, typed: { addresses: '192.0.2.1' } },
+  'a new server for the backups of the catalog': { opened: ['#/nodes?tab=catalog-backups', 'Copy the backups…'], answer: '/v1/catalog/copies',
+    find: copies => copies.nodes[0], meanwhile: { server: 'https://nas.test/' }, typed: { directory: '/mnt/nas' } },
+}
+
+for (const [name, c] of Object.entries(conflicts)) {
+  test(`an open form does not overrule ${name}`, async () => {
+    const form = await editBeside(c)
+
+    assert.deepEqual(await submit(form), [])
+    assert.match(form.textContent, /Somebody else has changed this/)
+  })
+}
+
+test('an entry of a list that was sent once is removed when the user takes it back', async () => {
+  const form = await editBeside({ opened: ['#/hosts', 'Initiators and CHAP…', 'esx1'], answer: '/v1/hosts', find: first,
+    meanwhile: { iqns: [own, other] }, typed: { iqns: `${own}\n${other}` } })
+  await submit(form)
+
+  fill(form, { iqns: own })
+  assert.deepEqual((await submit(form))[0].body.iqns, [own])
+})
+
 test('an edit waits while the cluster elects a leader', async () => {
   const hosts = (await replay('healthy'))['GET /v1/hosts']
   await go('#/hosts')

@@ -23,3 +23,6 @@ func ConnectWitness(t *testing.T, extend func(Core) Extensions) (registry *subje
 
 	return &n.registry, slices.AppendSeq(slices.Collect(maps.Keys(n.rpcHandlers())), maps.Keys(n.subjectRPC))
 }
+
+// Queries returns the calls between nodes that may reuse streams.
+func Queries() []string { return queries() }

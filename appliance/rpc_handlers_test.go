@@ -25,3 +25,13 @@ func TestNodeAnswersTheCallsOfOtherReleases(t *testing.T) {
 		t.Errorf("a node answers the calls\n%q, want\n%q", got, want)
 	}
 }
+
+func TestEachQueryIsACallThatNodesAnswer(t *testing.T) {
+	_, methods := appliance.ConnectWitness(t, extensions.All)
+
+	for _, query := range appliance.Queries() {
+		if !slices.Contains(methods, query) {
+			t.Errorf("expected a handler for the query %q, but a node has none", query)
+		}
+	}
+}

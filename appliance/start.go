@@ -177,7 +177,7 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 		Dial: router.DialCluster, Accept: router.Listen, Divert: router.Divert,
 		Packet: n.links.Watcher.Deliver, Backup: n.serveBackupStream,
 		Replicas: n.reportReplicas, Encrypted: n.encryption.Encrypted,
-		HasOddCatalog: warning.HasOddCatalog, LateHandler: n.subjectHandler}, n.rpcHandlers())
+		HasOddCatalog: warning.HasOddCatalog, LateHandler: n.subjectHandler, IsQuery: isQuery}, n.rpcHandlers())
 	if err != nil {
 		return err
 	}

@@ -73,6 +73,8 @@ type Config struct {
 	// LateHandler returns the handler of a method that was not given to Open, or nil if the method is unknown. It may
 	// wait until the node has made its handlers. The field may be nil.
 	LateHandler func(ctx context.Context, method string) (Handler, error)
+	// IsQuery tells whether a method only reads, so that its calls may reuse streams, and arrive twice. It may be nil.
+	IsQuery func(method string) bool
 
 	testSeams
 }
@@ -130,7 +132,7 @@ type Cluster struct {
 	work        sync.WaitGroup
 	leads       atomic.Bool // this storage node was elected, and has applied all that was committed before
 	probingDisk atomic.Bool // a write of ProbeDisk is pending, or has ended within diskProbeInterval
-	// idleStreams and runningCalls are those of CallIdempotent.
+	// idleStreams and runningCalls are those of CallIdempotent. Queries have idle streams, too.
 	idleStreams  streamPool
 	runningCalls atomic.Int32
 	// reportedDuplicate is the process name (Run) of the last copy of this machine that was reported to the observer.
@@ -368,21 +370,23 @@ func (c *Cluster) CallLeader(ctx context.Context, method string, in, out any) er
 	if leader == c.Self() {
 		return ErrNotLeader // this node is Raft's leader, but has not yet applied everything that was committed before
 	}
+
 	addr, _ := c.raft.LeaderWithID()
-	conn, err := c.dialNode(ctx, leader, string(addr), streamCall)
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrNoLeader, err)
+	dial := func(ctx context.Context, to ids.Node) (net.Conn, error) {
+		conn, err := c.dialNode(ctx, to, string(addr), streamCall)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrNoLeader, err)
+		}
+
+		return conn, nil
 	}
-	return callOnStream(ctx, conn, method, in, out)
+
+	return c.call(ctx, callee{leader, dial}, method, in, out)
 }
 
 // Call calls a method of another node and decodes the response into out. Use it through Method.Call.
 func (c *Cluster) Call(ctx context.Context, to ids.Node, method string, in, out any) error {
-	conn, err := c.dialForCall(ctx, to)
-	if err != nil {
-		return err
-	}
-	return callOnStream(ctx, conn, method, in, out)
+	return c.call(ctx, callee{to, c.dialForCall}, method, in, out)
 }
 
 func (c *Cluster) dialForCall(ctx context.Context, to ids.Node) (net.Conn, error) {
@@ -410,6 +414,7 @@ func (c *Cluster) DialBackup(ctx context.Context, to ids.Node) (net.Conn, error)
 // neither proposes nor votes after that. The store closes last, when nothing writes to it.
 func (c *Cluster) Close() error {
 	c.cancel()
+	c.idleStreams.closeIf(func(keptStream) bool { return true })
 	var err error
 	if c.raft != nil {
 		err = c.raft.Shutdown().Error()

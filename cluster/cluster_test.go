@@ -80,6 +80,7 @@ func (m *machine) open() error {
 	c, err := Open(m.t.Context(), Config{Dir: m.dir, Listen: m.addr, Advertise: m.addr, Observer: m, Log: log,
 		ConfiguredPools: func() []catalog.Pool { return listed },
 		Dial:            m.delayed(m.site.dial), Accept: m.site.listen,
+		IsQuery:          func(method string) bool { return method == "query" },
 		DiskWrote:        m.site.diskWrote,
 		Evidence:         m.written,
 		HeartbeatTimeout: 300 * time.Millisecond, ElectionTimeout: 300 * time.Millisecond, LeaseTimeout: 200 *

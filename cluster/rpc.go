@@ -136,7 +136,8 @@ func serveRequest(ctx context.Context, c net.Conn, in *bufio.Reader, from ids.No
 	out := respond(ctx, from, m, find)
 	out.KeepAlive = m.KeepAlive && out.Error == "" && isStillAccepted(c)
 
-	c.SetDeadline(time.Now().Add(handshakeTimeout))
+	c.SetReadDeadline(time.Now().Add(maxQueryStreamIdle + handshakeTimeout))
+	c.SetWriteDeadline(time.Now().Add(handshakeTimeout))
 	err = writeMessage(c, out) // if this fails, the caller sees the end of the stream
 
 	return err == nil && out.KeepAlive && <-peeked == nil && isStillAccepted(c)

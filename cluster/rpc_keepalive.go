@@ -17,7 +17,7 @@ import (
 const (
 	// keptCallTimeout is how long a call of CallIdempotent goes on, also if its caller has stopped waiting.
 	keptCallTimeout = time.Second
-	// maxStreamIdle is how long a caller keeps an unused stream. The other end waits longer, for handshakeTimeout.
+	// maxStreamIdle is how long CallIdempotent keeps an unused stream. The other end waits longer.
 	maxStreamIdle = 2 * time.Second
 	// maxRunningCalls limits how many calls may outlive their callers.
 	maxRunningCalls = 64
@@ -73,17 +73,7 @@ func (c *Cluster) CallIdempotent(ctx context.Context, to ids.Node, method string
 // exchangeOnKeptStream sends a request on an idle stream. If there is none, or if the other end has closed it, it opens
 // a new one. So the caller learns at once if that node's process has ended.
 func (c *Cluster) exchangeOnKeptStream(ctx context.Context, to ids.Node, request rpcMessage) (rpcMessage, error) {
-	var authorities [][sha256.Size]byte
-	for _, k := range c.id.acceptedKeys() {
-		authorities = append(authorities, k.digest())
-	}
-
-	// A handshake proves nothing once its node is removed, or the cluster's keys have changed.
-	nodes := c.State().Nodes
-	c.idleStreams.closeIf(func(s keptStream) bool {
-		_, isMember := nodes[s.to]
-		return !isMember || !slices.Equal(s.authorities, authorities)
-	})
+	authorities := c.closeOutdatedStreams()
 
 	if s, isThere := c.idleStreams.take(to); isThere {
 		response, err := c.exchangeAndKeep(ctx, s, request)
@@ -98,6 +88,22 @@ func (c *Cluster) exchangeOnKeptStream(ctx context.Context, to ids.Node, request
 	}
 
 	return c.exchangeAndKeep(ctx, keptStream{conn: conn, to: to, authorities: authorities}, request)
+}
+
+// closeOutdatedStreams closes the idle streams whose handshakes prove nothing any more, because their node is removed,
+// or the cluster's keys have changed. It returns the digests of the CAs that are accepted now.
+func (c *Cluster) closeOutdatedStreams() (authorities [][sha256.Size]byte) {
+	for _, k := range c.id.acceptedKeys() {
+		authorities = append(authorities, k.digest())
+	}
+
+	nodes := c.State().Nodes
+	c.idleStreams.closeIf(func(s keptStream) bool {
+		_, isMember := nodes[s.to]
+		return !isMember || !slices.Equal(s.authorities, authorities)
+	})
+
+	return authorities
 }
 
 // exchangeAndKeep makes one call. Then it keeps the stream if the other end does, and closes it otherwise.
@@ -120,6 +126,7 @@ type keptStream struct {
 	conn        net.Conn
 	to          ids.Node
 	authorities [][sha256.Size]byte // the digests of the CAs that were accepted at its handshake
+	isForQuery  bool                // it may have been idle for long, so no heartbeat relies on it
 	idleSince   time.Time
 	expiry      *time.Timer // closes it while it is idle
 }
@@ -134,17 +141,21 @@ func (p *streamPool) put(s keptStream) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	conn := s.conn
+	conn, limit := s.conn, maxStreamIdle
+	if s.isForQuery && len(p.idle) < maxLongIdleStreams {
+		limit = maxQueryStreamIdle
+	}
+
 	s.idleSince = time.Now()
-	s.expiry = time.AfterFunc(maxStreamIdle, func() {
+	s.expiry = time.AfterFunc(limit, func() {
 		p.closeIf(func(other keptStream) bool { return other.conn == conn })
 	})
 	p.idle = append(p.idle, s)
 }
 
-// take returns the stream to a node that was used last, so that needless ones expire.
+// take returns the stream for heartbeats to a node that was used last, so that needless ones expire.
 func (p *streamPool) take(to ids.Node) (keptStream, bool) {
-	return p.takeNewest(func(s keptStream) bool { return s.to == to })
+	return p.takeNewest(func(s keptStream) bool { return s.to == to && !s.isForQuery })
 }
 
 func (p *streamPool) takeNewest(matches func(keptStream) bool) (keptStream, bool) {

@@ -28,7 +28,7 @@ type Config struct {
 	// DrainTimeout bounds how long mirrors may take to finish their I/O before a hand-over or a deletion. If it
 	// expires, this node takes over again, and goes on serving. 100 ms to 60 s.
 	DrainTimeout time.Duration
-	// Resyncs is how many resyncs run at once, at most one of them for each node. 1 to 64.
+	// Resyncs is how many resyncs that copy run at once, at most one of them for each node. 1 to 32.
 	Resyncs int
 	// ProbationMin and ProbationMax bound the back-off for slow disks. After a member was removed from an in-sync set
 	// because its disk was slow, no replica in that pool is resynced for ProbationMin. This time doubles with each
@@ -105,7 +105,7 @@ func (c Config) Validate() error {
 	for _, n := range []struct {
 		name      string
 		v, lo, hi int
-	}{{"replacements", c.Replacements, 1, 64}, {"resyncs", c.Resyncs, 1, 64}, {"batch", c.Batch, 1, 65536},
+	}{{"replacements", c.Replacements, 1, 64}, {"resyncs", c.Resyncs, 1, 32}, {"batch", c.Batch, 1, 65536},
 		{"removals", c.Removals, 1, 65536}, {"few volumes", c.FewVolumes, 0, 65536}} {
 		if n.v < n.lo || n.v > n.hi {
 			return fmt.Errorf("%w: %s is %d, not %d to %d", ErrConfig, n.name, n.v, n.lo, n.hi)

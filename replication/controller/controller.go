@@ -73,7 +73,8 @@ func New(cfg Config, d Deps) (*Controller, error) {
 		laggedAt: make(map[ids.Pool]time.Time),
 		waiting:  make(map[uint64]chan Reply), notifications: observerQueue{wake: make(chan struct{}, 1)},
 	}
-	r.mirrorProposer = newMirrorProposer(d.Catalog)
+	r.d.Catalog = &returnProposer{Proposer: d.Catalog, returnsBeside: r.returnsBeside}
+	r.mirrorProposer = newMirrorProposer(r.d.Catalog)
 	r.core.measuresSnapshots = d.MeasureSnapshots != nil
 	r.openTimeoutNanos.Store(int64(cfg.OpenTimeout))
 	r.ctx, r.cancel = context.WithCancelCause(context.Background())

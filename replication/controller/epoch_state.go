@@ -56,7 +56,9 @@ type epochState struct {
 	deleting      []*volumeDeletion
 	deferredMoves []*vol         // the volumes whose move to another server waits because they are busy
 	handOver      *handOverState // nil: there is no hand-over
-	resyncs       int            // how many resyncs are running
+	resyncs       int            // how many resyncs are running, apart from returns
+	returns       int            // how many returns are running (resync_returns.go)
+	returnsFrom   time.Duration  // until then no resync counts as a return, because one has failed
 
 	// gettingReplica has the volumes that counted against Config.Replacements when a scan last saw them.
 	gettingReplica map[ids.Volume]bool

@@ -19,6 +19,7 @@ import (
 type resync struct {
 	node         ids.Node     // the node of the replica
 	running      bool         // an attempt is under way
+	isReturn     bool         // that attempt runs beside others (resync_returns.go)
 	recreating   bool         // the replica is being recreated, so its snapshots do not count any more
 	loses        event.Args   // for the event log: the snapshots that are lost by recreating it
 	isCompared   bool         // an attempt has compared all of it, and has left out only unreadable blocks
@@ -47,8 +48,8 @@ const (
 	resyncMax = time.Minute
 )
 
-// driveResyncs starts the resyncs that are due. At most one runs per destination node, one per volume, and
-// Config.Resyncs in total. Volumes with the fewest in-sync replicas go first (bySafety).
+// driveResyncs starts the resyncs that are due. At most one runs per volume, and takeResyncSlot has the other
+// limits. Volumes with the fewest in-sync replicas go first (bySafety).
 func (c *Core) driveResyncs() {
 	cur := c.current
 	if c.isHandingOver() {
@@ -148,16 +149,11 @@ func (c *Core) startResync(v *vol, tv *catalog.Volume, p catalog.Place) bool {
 	if rs.deficit.bytes > 0 {
 		rs.block(CauseFull, "")
 	}
-	if !n.resync.IsZero() || cur.resyncs >= c.cfg.Resyncs {
-		cur.resync.wait(p.Node, v.id)
+	if !c.takeResyncSlot(tv, rs, p) {
 		return false
 	}
-	if !c.resyncMayFit(rs, p) {
-		return false
-	}
-	rs.running, rs.err, n.resync = true, "", v.id
+	rs.running, rs.err = true, ""
 	rs.began, rs.obstacle = c.now, obstacle{}
-	cur.resyncs++
 	c.snapshots.forgetNextSeq(tv, p)
 	switch b, _ := tv.StaleReplicaIn(p.Pool); {
 	case rejoins: // no earlier attempt has changed its data
@@ -170,6 +166,49 @@ func (c *Core) startResync(v *vol, tv *catalog.Volume, p catalog.Place) bool {
 		c.proposeCopy(v, rs, p)
 	}
 	return true
+}
+
+// takeResyncSlot counts a resync as running, if the limits and the pool's space allow it. Apart from returns, one runs
+// per destination node, and Config.Resyncs in total.
+func (c *Core) takeResyncSlot(tv *catalog.Volume, rs *resync, p catalog.Place) bool {
+	cur, n := c.current, c.current.nodes[p.Node]
+	isReturn := c.now >= cur.returnsFrom && c.hasMissedNothing(tv, p)
+
+	switch {
+	case !isReturn && (!n.resync.IsZero() || cur.resyncs >= c.cfg.Resyncs):
+		cur.resync.wait(p.Node, tv.ID)
+		return false
+	case cur.resyncs+cur.returns >= maxRunningResyncs:
+		cur.resync.wait(ids.Node{}, tv.ID)
+		return false
+	case !c.resyncMayFit(rs, p):
+		return false
+	case isReturn:
+		cur.returns++
+	default:
+		cur.resyncs++
+		n.resync = tv.ID
+	}
+
+	rs.isReturn = isReturn
+
+	return true
+}
+
+// releaseResyncSlot undoes takeResyncSlot, after an attempt that has ended with err.
+func (c *Core) releaseResyncSlot(rs *resync, err error) {
+	cur := c.current
+	if !rs.isReturn {
+		cur.resyncs--
+		return
+	}
+
+	cur.returns--
+	rs.isReturn = false
+
+	if err != nil { // The next returns might fail in the same way, and each would cost an eligibility.
+		cur.returnsFrom = c.now + resyncMax
+	}
 }
 
 // resyncEnded is called when a mirror has brought a replica back into the in-sync set, or has failed to.
@@ -206,7 +245,7 @@ func (c *Core) endResync(v *vol, rs *resync, err error) {
 		return
 	}
 	rs.running, rs.recreating = false, false
-	cur.resyncs--
+	c.releaseResyncSlot(rs, err)
 	cur.resync.dueFor(c.common, v.id)
 	cur.places.dueFor(c.common, v.id)
 	cur.clones.dueSoon(c.common)

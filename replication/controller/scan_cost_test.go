@@ -76,6 +76,10 @@ type siteWorld struct {
 	todo   []func()
 	isDown bool // node b
 	points map[replicaKey][]peer.SnapshotPoint
+
+	holdsResyncs bool          // resyncs stay in held, and do not end
+	held         []StartResync // in the order of their beginning
+	active       int           // how many active regions each replica has
 }
 
 func newSiteWorld(t *testing.T, volumes int) *siteWorld {
@@ -173,7 +177,7 @@ func (w *siteWorld) carryOut(effect Effect) {
 		pool := peer.FencedPool{Pool: p.Pool, Previous: epoch, Accepted: []peer.EpochRange{{Lo: 1, Hi: epoch}}}
 		for _, v := range w.st.VolumesByName() {
 			if slices.Contains(v.Replicas, p) {
-				pool.Replicas = append(pool.Replicas, peer.FencedReplica{Spec: specOf(&v, p)})
+				pool.Replicas = append(pool.Replicas, peer.FencedReplica{Spec: specOf(&v, p), Active: w.active})
 			}
 		}
 		w.step(SessionOpened{Attempt: e.Attempt, Fenced: peer.FenceReport{Pools: []peer.FencedPool{pool}}})
@@ -186,6 +190,10 @@ func (w *siteWorld) carryOut(effect Effect) {
 	case OpenMirror:
 		w.step(MirrorOpened{Volume: e.Volume.ID, Epoch: epoch})
 	case StartResync:
+		if w.holdsResyncs {
+			w.held = append(w.held, e)
+			return
+		}
 		w.changeMember(e.Volume, e.Member.Place.Node, true)
 		w.step(ResyncEnded{Volume: e.Volume, Node: e.Member.Place.Node, Epoch: epoch})
 	case Command:

@@ -75,7 +75,7 @@ func (a affinityNode) HostsUsing(st *catalog.State) map[string][]string {
 	sessions := luns.MergeSessions(st, map[ids.Node][]api.Session{a.finder.Cluster.Self(): a.luns.OwnSessions()},
 		nil).Sessions
 	hosts := make(map[string][]string, len(st.Volumes))
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		hosts[v.Name] = a.admin.ShowSettings(st, v).HostsUsing(sessions)
 	}
 	return hosts

@@ -167,7 +167,7 @@ func (b *Backend) harmsOfNodeReplacement(ctx context.Context, in api.Input[api.N
 
 	// Whoever accepts these harms also lets go of the replicas that the successor cannot take.
 	var shared []string
-	for _, v := range p.State.VolumesByName() {
+	for v := range p.State.VisibleVolumes() {
 		if catalog.HasNode(v.Replicas, old.ID) && catalog.HasNode(v.Replicas, by.ID) && !v.Leaves(old.ID) {
 			shared = append(shared, v.Name)
 		}

@@ -67,7 +67,7 @@ func (b *Backend) Facts(ctx context.Context) health.Facts {
 	}
 	f.Nodes = b.gatherNodes(st, f.Controller, voters, reported)
 	states, mirrors := volumes.StatusByVolume(f.Controller), b.Node.Mirrors()
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		f.Volumes = append(f.Volumes, withGuests(st, v, b.gatherVolume(st, v, states[v.ID], mirrors[v.ID])))
 	}
 	f.FormerDiskNames = b.LatestFacts().FormerDiskNames

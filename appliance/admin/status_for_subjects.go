@@ -53,7 +53,7 @@ func (b *Backend) VolumeProgress(st *catalog.State) (all []monitor.Volume) {
 	states, mirrors := volumes.StatusByVolume(b.Controller.Status()), b.Node.Mirrors()
 	rollbacks := b.Controller.Rollbacks()
 
-	for _, v := range st.AllVolumes() {
+	for v := range st.EachVolume() {
 		r := states[v.ID]
 		now := b.gatherVolume(st, v, r, mirrors[v.ID])
 		all = append(all, monitor.Volume{Volume: v, Shown: b.showVolume(st, v, r, now), Now: now.Replicas,

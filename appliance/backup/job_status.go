@@ -37,7 +37,7 @@ func (s jobView) allJobs() []api.BackupJob {
 				State: api.JobRunning, Seconds: -1})
 		}
 	}
-	for _, v := range s.st.VolumesByName() {
+	for v := range s.st.VisibleVolumes() {
 		if v.Restoring.IsFromBackup() {
 			out = append(out, s.restoreJob(v))
 		}

@@ -17,7 +17,7 @@ func classesLacking(f Facts) (out []warning.Warning) {
 		return nil
 	}
 	pools := f.Space().Placement()
-	for _, v := range f.State.VolumesByName() {
+	for v := range f.State.VisibleVolumes() {
 		if v.Class == "" || slices.ContainsFunc(f.State.PoolMoves, func(m catalog.PoolMove) bool {
 			return m.Volume == v.ID && m.IsWanted()
 		}) {

@@ -44,7 +44,7 @@ func (f Facts) drain(n Node, pool ids.Pool) (d warning.Drain) {
 		p, _ := f.On(r)
 		return r.Node == n.ID && (n.Draining || p.Draining)
 	}
-	for _, v := range f.State.AllVolumes() {
+	for v := range f.State.EachVolume() {
 		i := slices.IndexFunc(v.Replicas, mustLeave)
 		if i < 0 {
 			continue

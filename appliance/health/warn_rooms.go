@@ -31,7 +31,7 @@ func roomsShared(f Facts) []warning.Warning {
 func volumesBeingSpread(st *catalog.State, rooms catalog.Rooms) (names []string) {
 	isAsked := func(l catalog.LeavingReplica) bool { return l.Why == catalog.WhyAsked }
 
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		now := rooms.Count(v.InSync)
 		if slices.ContainsFunc(v.Leaving, isAsked) && now < len(v.InSync) && now < rooms.Count(v.StayingPlaces()) {
 			names = append(names, v.Name)

@@ -88,7 +88,7 @@ func LastingObstacle(st *catalog.State, v catalog.Volume, virtual bool) (o warni
 // serversMissing warns of volumes that the leader serves because of a LastingObstacle, although an admin has chosen
 // another serving node. Temporary obstacles, such as an offline node or a stale replica, have warnings of their own.
 func serversMissing(f Facts) (out []warning.Warning) {
-	for _, v := range f.State.VolumesByName() {
+	for v := range f.State.VisibleVolumes() {
 		// If the chosen node is the leader, it serves the volume despite any obstacle.
 		if o, found := LastingObstacle(f.State, v, f.Virtual != ""); found && v.Server != f.State.Leader {
 			out = append(out, warning.VolumeServer.About(warning.Volume(v.Name), o))
@@ -110,7 +110,7 @@ func sourcesWaiting(f Facts) (out []warning.Warning) {
 			clones[c.Source.Volume] = append(clones[c.Source.Volume], c.Name)
 		}
 	}
-	for _, v := range f.State.AllVolumes() {
+	for v := range f.State.EachVolume() {
 		if v.Hidden == nil || len(clones[v.ID]) == 0 {
 			continue
 		}

@@ -29,7 +29,7 @@ func severalWriters(f Facts) (out []warning.Warning) {
 }
 
 func lostWrites(f Facts) (out []warning.Warning) {
-	for _, v := range f.State.VolumesByName() {
+	for v := range f.State.VisibleVolumes() {
 		for _, x := range f.State.Snapshots[v.ID] {
 			if x.IsRescued() {
 				out = append(out, warning.LostWrites.About(warning.Volume(v.Name), warning.Rescued{Snapshot: x.Name}))
@@ -41,7 +41,7 @@ func lostWrites(f Facts) (out []warning.Warning) {
 
 // barredHosts names the hosts that have yet to open a mapped LUN, and those that some node bars.
 func barredHosts(f Facts) (out []warning.Warning) {
-	for _, v := range f.State.VolumesByName() {
+	for v := range f.State.VisibleVolumes() {
 		atLUN, atTarget := f.State.BarredHosts(v), []string(nil)
 
 		if len(f.State.Maps[v.ID]) > 0 {
@@ -86,7 +86,7 @@ func (f Facts) hostsBarredFrom(disk ids.Volume) (names []string) {
 
 // rootNotSquashed warns of share rules that squash users to root, unless an admin has confirmed them.
 func rootNotSquashed(f Facts) (out []warning.Warning) {
-	for _, v := range f.State.VolumesByName() {
+	for v := range f.State.VisibleVolumes() {
 		rules, _ := f.State.UnconfirmedSquash(v)
 		if len(rules) == 0 {
 			continue

@@ -35,7 +35,7 @@ func guestsOf(st *catalog.State, x catalog.Schedule) []guest {
 		return slices.ContainsFunc(g.disks, func(name string) bool { return users[name] > 1 })
 	})
 	byName := map[string]catalog.Volume{}
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		byName[v.Name] = v
 	}
 	for i, g := range all {

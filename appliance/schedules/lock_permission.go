@@ -61,7 +61,7 @@ func (m *Manager) mayLockBy(ctx context.Context, x catalog.Schedule) error {
 	isSuspect := st.VolumesWithoutNewLocks()
 
 	var next []catalog.Snapshot
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		if x.Covers(v) && !isSuspect[v.ID] {
 			next = append(next, catalog.Snapshot{Volume: v.ID})
 		}

@@ -64,7 +64,7 @@ func (m *Manager) mayChangeLocks(ctx context.Context, st *catalog.State, was, x 
 	}
 
 	locked := 0
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		if x.Covers(v) {
 			locked += lockedAtOnce(x)
 		}

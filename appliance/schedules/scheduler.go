@@ -189,7 +189,7 @@ func (k *scheduler) forgetAttempts() {
 // is true if a skipped volume is not served yet, but probably will be in a moment.
 func snapshotable(st *catalog.State, x catalog.Schedule, serving map[ids.Volume]controller.State) (can []ids.Volume,
 	skipped []skippedVolume, soon bool) {
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		if !x.Covers(v) {
 			continue
 		}

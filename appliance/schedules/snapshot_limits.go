@@ -31,7 +31,7 @@ func limitExcesses(st *catalog.State) (out []limitExcess) {
 			all.snapshots += len(list)
 		}
 	}
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		one := futureSnapshots(v.Name, st.Snapshots[v.ID], running)
 		if one.snapshots > most.snapshots && len(one.schedules) > 0 {
 			most = one

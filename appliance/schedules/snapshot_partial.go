@@ -45,7 +45,7 @@ func leftOutOfRun(st *catalog.State, x catalog.Schedule) (out []skippedVolume) {
 	}) {
 		return nil
 	}
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		last := r.Last[v.ID]
 		if x.Covers(v) && !last.Snapshot.IsZero() && last.DueSince.IsZero() && last.Time.Before(x.Done) {
 			out = append(out, skippedVolume{v.Name, "it could not have one before the leader changed"})

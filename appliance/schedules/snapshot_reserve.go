@@ -163,7 +163,7 @@ func (m *Manager) admitRun(ctx context.Context, st *catalog.State, x catalog.Sch
 }
 
 func coveredBy(st *catalog.State, x catalog.Schedule) (volumes []ids.Volume) {
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		if x.Covers(v) {
 			volumes = append(volumes, v.ID)
 		}

@@ -2,8 +2,10 @@ package catalog
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -151,13 +153,46 @@ func (s *State) NodesByName() []Node {
 
 // VolumesByName returns the volumes in the order of their names. Hidden ones are left out.
 func (s *State) VolumesByName() []Volume {
-	return slices.DeleteFunc(s.AllVolumes(), func(v Volume) bool { return v.Hidden != nil })
+	return slices.AppendSeq(slices.Grow([]Volume(nil), len(s.Volumes)), s.VisibleVolumes())
+}
+
+// VisibleVolumes yields what VolumesByName returns. It needs no list of the volumes, which are large.
+func (s *State) VisibleVolumes() iter.Seq[Volume] {
+	return func(yield func(Volume) bool) {
+		for v := range s.EachVolume() {
+			if v.Hidden == nil && !yield(v) {
+				return
+			}
+		}
+	}
 }
 
 // AllVolumes returns the volumes sorted by name, including the hidden ones, which are deleted but kept for their
 // clones. It is for placement decisions, because hidden volumes take space, too.
 func (s *State) AllVolumes() []Volume {
-	return slices.SortedFunc(maps.Values(s.Volumes), func(a, b Volume) int { return cmp.Compare(a.Name, b.Name) })
+	return slices.AppendSeq(slices.Grow([]Volume(nil), len(s.Volumes)), s.EachVolume())
+}
+
+// EachVolume yields what AllVolumes returns. It sorts only the names, because moving the volumes costs far more.
+func (s *State) EachVolume() iter.Seq[Volume] {
+	type key struct {
+		name string
+		id   ids.Volume
+	}
+
+	return func(yield func(Volume) bool) {
+		order := make([]key, 0, len(s.Volumes))
+		for id, v := range s.Volumes {
+			order = append(order, key{v.Name, id})
+		}
+		slices.SortFunc(order, func(a, b key) int { return strings.Compare(a.name, b.name) })
+
+		for _, k := range order {
+			if !yield(s.Volumes[k.id]) {
+				return
+			}
+		}
+	}
 }
 
 // Owns tells whether the replica in a pool belongs to the present history of the volume. l is the lineage in the

@@ -79,7 +79,7 @@ func contains(scope, at catalog.Place) bool {
 
 // Exposed names the volumes that lose a durable copy by a move, and are left with fewer than two.
 func (p Protection) Exposed(m Move) (volumes []string) {
-	for _, v := range p.State.VolumesByName() {
+	for v := range p.State.VisibleVolumes() {
 		at := catalog.PlaceOn(v.InSync, m.From.Node)
 		isMoved := (m.Volume.IsZero() || m.Volume == v.ID) && contains(m.From, at) && !v.Leaves(at.Node)
 

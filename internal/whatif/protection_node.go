@@ -50,7 +50,7 @@ func (p Protection) BoundTo(n, successor catalog.Node) (all []Binding) {
 	add(own.UPS != "" && !isInCatalog, "the UPS "+own.UPS+" of its file", nil)
 	add(ups.Name != "", "the UPS "+ups.Name, catalog.SetUPS{Nodes: []string{successor.Name}, UPS: &ups})
 
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		add(v.Server == n.ID, "the serving of "+v.Name, catalog.SetServer{Volume: v.ID, Server: successor.ID})
 	}
 

@@ -97,7 +97,7 @@ func mayChangeWriter(ctx context.Context, st *catalog.State, next catalog.Host) 
 	then.Hosts = maps.Clone(st.Hosts)
 	then.Hosts[next.Name] = next
 
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		mapped, e := mappedWriters(st, v), st.Exports[v.ID]
 		if slices.Contains(mapped, next.Name) || e.NamesHost(next.Name) {
 			before := windowsWriters(st, &e, mapped)

@@ -29,7 +29,7 @@ func (b *Backend) Survey(ctx context.Context) singlepath.Paths {
 // HostsWithoutPath returns the volumes that some connected hosts cannot use, because these hosts have no session with
 // the serving node, or else none that the volume's reservation admits. The result is sorted by the volume's name.
 func HostsWithoutPath(st *catalog.State, p singlepath.Paths) (all []health.HostsWithoutPath) {
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		server := st.ServerOf(v)
 		lost := health.HostsWithoutPath{Volume: v.Name, Server: st.Nodes[server], Leads: server == st.Leader,
 			Hosts: p.HostsWithoutSession(v.ID, server)}

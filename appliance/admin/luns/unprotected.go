@@ -15,7 +15,7 @@ import (
 // status does not show the list as a warning: docs/adr/source-addresses.md says why.
 func UnprotectedVolumes(st *catalog.State) *api.OpenVolumes {
 	var open, remedies []string
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		kind, remedy := protectCommand(st, v)
 		if kind == "" || v.IsSuspended() {
 			continue

@@ -69,7 +69,7 @@ func (b *Backend) verdicts(isWanted func(catalog.Volume) bool) (all []verdict) {
 	st := b.Cluster.State()
 	mayAnswerSoon := func(k controller.ForceCandidate) bool { return !k.Fenced && !st.IsFormer(k.Place.Node) }
 
-	for _, v := range st.AllVolumes() {
+	for v := range st.EachVolume() {
 		if !v.Foreign || !isWanted(v) {
 			continue
 		}
@@ -146,7 +146,7 @@ func (b *Backend) awaitForced(ctx context.Context, request string) []api.AgreedV
 	defer cancel()
 
 	st, forced := b.Cluster.State(), []api.AgreedVolume{}
-	for _, v := range st.AllVolumes() {
+	for v := range st.EachVolume() {
 		if v.Lineage != b.lineageOf(request+v.ID.String()) {
 			continue
 		}

@@ -32,7 +32,7 @@ func FindStrays(st *catalog.State, r controller.Status,
 			all = append(all, Stray{at: catalog.Place{Node: l.Node, Pool: l.Pool}, volume: l.Volume})
 		}
 	}
-	for _, v := range st.AllVolumes() {
+	for v := range st.EachVolume() {
 		if !v.Foreign {
 			continue
 		}

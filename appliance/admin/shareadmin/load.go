@@ -42,7 +42,7 @@ func (b *Backend) ShareLoads(context.Context) ([]api.ShareLoad, error) {
 	})
 
 	all := []api.ShareLoad{}
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		if load, isInUse := loads[v.ID]; isInUse {
 			all = append(all, showLoad(v.Name, load, paths[v.ID]))
 		}

@@ -14,7 +14,7 @@ import (
 // LockWarnings returns a warning for each share in which hosts are shut out by their own former locks. served returns a
 // share that is open on this node, or nil.
 func LockWarnings(st *catalog.State, served func(ids.Volume) *share.Share) (all []warning.Warning) {
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		s := served(v.ID)
 		if s == nil {
 			continue

@@ -14,7 +14,7 @@ func PortWarnings(st *catalog.State, refusals []nfs.PortRefusal) (all []warning.
 		return nil
 	}
 
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		var a warning.RefusedClients
 
 		for _, r := range refusals {

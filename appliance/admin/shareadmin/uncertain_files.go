@@ -18,7 +18,7 @@ const maxUncertainPaths = 10_000
 
 // UncertainFileWarnings returns a warning for each share that has uncertain files.
 func UncertainFileWarnings(st *catalog.State) (all []warning.Warning) {
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		if tree := st.Trees[v.ID]; tree != nil && tree.UncertainCount() > 0 && !v.IsSuspended() {
 			count := warning.FileCount{Files: tree.UncertainCount()}
 			all = append(all, warning.UncertainFiles.About(warning.Volume(v.Name), count))

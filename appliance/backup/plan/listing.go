@@ -104,7 +104,7 @@ func BackupsOfRun(st *catalog.State, r catalog.Repository, l Listing, run ids.ID
 			own[b.Volume] = b
 		}
 	}
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		if b, ok := own[v.ID]; ok && hasPassed(r, b, of[v.ID]) {
 			out = append(out, b)
 			continue

@@ -25,7 +25,7 @@ func Outdated(st *catalog.State, r catalog.Repository, l Listing, trust schedule
 		of[b.Volume] = append(of[b.Volume], b)
 	}
 	whole := l.newestRuns()
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		last := r.Last[v.ID]
 		proved, isListed := Listing{Backups: of[v.ID]}.Of(last.BackupID)
 		if !isListed || last.Bad {

@@ -134,7 +134,7 @@ func Encode(st *catalog.State) []byte {
 // Of describes the site that a state of the catalog has. Standby volumes belong to another site.
 func Of(st *catalog.State) Site {
 	s := Site{Format: format, Cluster: st.Cluster, Settings: settingsOf(st), Guests: GuestsOf(st)}
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		if v.Standby == nil {
 			s.Volumes = append(s.Volumes, volumeOf(st, v))
 		}

@@ -17,7 +17,7 @@ func guestWarnings(st *catalog.State) (out []warning.Warning) {
 		return nil
 	}
 	running, backedUp, isScratch := backupSchedules(st), map[string]bool{}, map[string]bool{}
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		backedUp[v.Name], isScratch[v.Name] = isScheduled(running, v), v.Scratch
 	}
 	for _, v := range holders {

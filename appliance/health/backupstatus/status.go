@@ -79,7 +79,7 @@ func MissingDirectory(r catalog.Repository) *warning.Directory {
 func Unprotected(st *catalog.State) []string {
 	running := backupSchedules(st)
 	names := []string{}
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		if !v.NeedsNoBackup() && v.Usable() == nil && !isScheduled(running, v) {
 			names = append(names, v.Name)
 		}

@@ -331,7 +331,7 @@ func deliveryGap(all []api.Receiver) gap {
 // volumes returns the names of the volumes for which the given predicate is true. It leaves out scratch volumes, which
 // need no protection, and those that the other site of a pair serves.
 func (f Facts) volumes(matches func(catalog.Volume) bool) (names []string) {
-	for _, v := range f.State.VolumesByName() {
+	for v := range f.State.VisibleVolumes() {
 		if !v.Scratch && !v.IsSuspended() && matches(v) {
 			names = append(names, v.Name)
 		}

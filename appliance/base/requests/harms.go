@@ -3,7 +3,6 @@ package requests
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -12,15 +11,9 @@ import (
 )
 
 // refuseEffects is the part of RefuseHarms that holds for every caller.
-func (p Proposer) refuseEffects(ctx context.Context, command catalog.Body) error {
+func (p Proposer) refuseEffects(ctx context.Context, command catalog.Body, before, after *catalog.State) error {
 	if !slices.ContainsFunc(api.HarmKinds(), func(kind api.HarmKind) bool { return !api.Accepts(ctx, kind) }) {
 		return nil
-	}
-
-	before := p.Cluster.State()
-	after, err := before.After(time.Now(), command)
-	if err != nil {
-		return nil // The catalog is going to refuse the command, and says why.
 	}
 
 	var all []api.Harm

@@ -14,17 +14,21 @@ import (
 // every command. A method that locks hosts out before it proposes its command must also call it before the lockout. So
 // this is where a rehearsal ends: it gets the catalog's refusal, or else ErrRehearsed.
 func (p Proposer) RefuseHarms(ctx context.Context, command catalog.Body) error {
-	if rehearsal.IsOn(ctx) {
-		if err := p.Cluster.State().DryRun(time.Now(), command); err != nil {
+	before := p.Cluster.State()
+	after, err := before.After(time.Now(), command)
+	if err != nil {
+		if rehearsal.IsOn(ctx) {
 			return err
 		}
+
+		return nil // The catalog is going to refuse the command, and says why.
 	}
 
-	if err := p.refuseFileStep(ctx, command); err != nil {
+	if err := p.refuseFileStep(ctx, command, before, after); err != nil {
 		return err
 	}
 
-	if err := p.refuseEffects(ctx, command); err != nil {
+	if err := p.refuseEffects(ctx, command, before, after); err != nil {
 		return err
 	}
 
@@ -32,15 +36,9 @@ func (p Proposer) RefuseHarms(ctx context.Context, command catalog.Body) error {
 }
 
 // refuseFileStep applies the rules that hold only for a step of a site's file.
-func (p Proposer) refuseFileStep(ctx context.Context, command catalog.Body) error {
+func (p Proposer) refuseFileStep(ctx context.Context, command catalog.Body, before, after *catalog.State) error {
 	if _, isStep := api.FileStepOf(ctx); !isStep {
 		return nil
-	}
-
-	before := p.Cluster.State()
-	after, err := before.After(time.Now(), command)
-	if err != nil {
-		return nil // The catalog is going to refuse the command, and says why.
 	}
 
 	if err := grants.RefuseLossOfLastAdmin(before, after); err != nil {
@@ -53,7 +51,7 @@ func (p Proposer) refuseFileStep(ctx context.Context, command catalog.Body) erro
 		return nil
 	}
 
-	return api.RefuseHarms(ctx, append(api.HarmsIn(p.refuseEffects(ctx, command)), harms...)...)
+	return api.RefuseHarms(ctx, append(api.HarmsIn(p.refuseEffects(ctx, command, before, after)), harms...)...)
 }
 
 // withRevocations adds the record of the access that a caller's command removes. What plugins remove is in no file.

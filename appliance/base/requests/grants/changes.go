@@ -33,6 +33,7 @@ func lacking(has, lacks map[owner]access) (all []grant) {
 
 // Revoked returns the command that remembers the access which a change removes, if it removes any.
 func Revoked(before, after *catalog.State) (record catalog.RecordRevocations, isAny bool) {
+	before, after = catalog.AccessChanges(before, after)
 	had := accessOf(before)
 	addConfiguredAddress(had, before, after)
 
@@ -50,6 +51,7 @@ func Revoked(before, after *catalog.State) (record catalog.RecordRevocations, is
 // HarmsOfFileStep returns the harms that a change has only as a step of a site's file: it removes access, whether or
 // not that is in use, or it gives access again that was revoked.
 func HarmsOfFileStep(before, after *catalog.State) []api.Harm {
+	before, after = catalog.AccessChanges(before, after)
 	lost := lacking(clientsOf(before), clientsOf(after))
 
 	// A new secret takes access from nobody who is meant to have it.

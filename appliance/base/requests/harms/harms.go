@@ -48,6 +48,7 @@ func (u Usage) byVolume() map[ids.Volume][]Use {
 
 // Of returns the harms of a change. It calls usage only if the change takes some access away.
 func Of(before, after *catalog.State, usage func() Usage) []api.Harm {
+	before, after = catalog.AccessChanges(before, after)
 	was, is := grantsOf(before), grantsOf(after)
 
 	losses := slices.Concat(lunLosses(was, is), shareLosses(before, after))

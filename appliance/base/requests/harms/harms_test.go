@@ -2,6 +2,7 @@ package harms
 
 import (
 	"net/netip"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -157,14 +158,32 @@ func TestEachChangeOfAccessHasItsHarms(t *testing.T) {
 		after := office()
 		x.change(&after)
 
-		got := Of(office().state(), after.state(), usage(""))
-		if summary(got) != x.want {
+		was, is := office().state(), after.state()
+		ofWholeSite := Of(was, is, usage(""))
+
+		// States of the catalog share what a command has not changed, and then only the rest is compared.
+		shareIfEqual(was.Hosts, &is.Hosts)
+		shareIfEqual(was.AddressGroups, &is.AddressGroups)
+		shareIfEqual(was.Volumes, &is.Volumes)
+		shareIfEqual(was.Exports, &is.Exports)
+		shareIfEqual(was.Maps, &is.Maps)
+		shareIfEqual(was.Shares, &is.Shares)
+		shareIfEqual(was.Snapshots, &is.Snapshots)
+
+		got := Of(was, is, usage(""))
+		if summary(got) != x.want || !reflect.DeepEqual(got, ofWholeSite) {
 			t.Errorf("%s: expected %q, got %+v", name, x.want, got)
 		}
 
 		if strings.HasPrefix(x.want, "cuts-host") && len(got) > 0 && !slices.Equal(got[0].Hosts, []string{"pve1"}) {
 			t.Errorf("%s: expected pve1 to be named, got %+v", name, got)
 		}
+	}
+}
+
+func shareIfEqual[T any](before T, after *T) {
+	if reflect.DeepEqual(before, *after) {
+		*after = before
 	}
 }
 

@@ -6,7 +6,10 @@
 // would replace a node that does no work.
 package gcstall
 
-import "sync"
+import (
+	"iter"
+	"sync"
+)
 
 // probing makes later callers wait for a probe that has blocked. After some seconds the runtime lets new goroutines
 // allocate again, but it does not wake those that wait.
@@ -17,9 +20,9 @@ func Wait() {
 	probing.Lock()
 	defer probing.Unlock()
 
-	// A new goroutine has no allocation credit.
-	allocated := make(chan []byte)
-	go func() { allocated <- make([]byte, 1<<10) }()
+	// A new goroutine has no allocation credit. That of iter.Pull runs on the caller's thread, and so wakes no other.
+	allocate, stop := iter.Pull(func(yield func([]byte) bool) { yield(make([]byte, 1<<10)) })
+	defer stop()
 
-	<-allocated
+	allocate()
 }

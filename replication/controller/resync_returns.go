@@ -28,7 +28,8 @@ func (c *Core) hasMissedNothing(tv *catalog.Volume, p catalog.Place) bool {
 	kind, rep, _ := c.assessReplica(tv, p)
 	isIntact := kind != foreign && uint64(rep.Seq) >= b.MinSeq && peer.ContainsEpoch(c.provenEpochs(p), b.Epoch)
 
-	return b.Eligible && isIntact && rep.Active == 0 && !c.snapshots.isRescued(tv, p)
+	// Each resync leaves one region active for a while, by its seal.
+	return b.Eligible && isIntact && rep.Active <= 1 && !c.snapshots.isRescued(tv, p)
 }
 
 // returnsBeside returns how many returns are running, or 0 if the volume has none of them.

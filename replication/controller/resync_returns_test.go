@@ -65,7 +65,8 @@ func TestOnlyReplicasThatHaveMissedNothingReturnTogether(t *testing.T) {
 	}{
 		{"idle volumes", func(*siteWorld) {}, maxRunningResyncs},
 		{"volumes in use", useAll, 1},
-		{"replicas with active regions", func(w *siteWorld) { w.active = 1 }, 1},
+		{"replicas that were resynced lately", func(w *siteWorld) { w.active = 1 }, maxRunningResyncs},
+		{"replicas with active regions", func(w *siteWorld) { w.active = 2 }, 1},
 	} {
 		w := siteWithoutB(t)
 		c.meanwhile(w)

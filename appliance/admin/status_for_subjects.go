@@ -48,19 +48,32 @@ func (b *Backend) VolumesInUse(ctx context.Context, st *catalog.State) map[ids.V
 	return inUse
 }
 
-// VolumeProgress returns what the list of tasks needs of each volume, apart from the restores of its files.
+// VolumeProgress returns what the list of tasks needs of each volume that may have a task, apart from the restores of
+// its files.
 func (b *Backend) VolumeProgress(st *catalog.State) (all []monitor.Volume) {
-	states, mirrors := volumes.StatusByVolume(b.Controller.Status()), b.Node.Mirrors()
-	rollbacks := b.Controller.Rollbacks()
+	mirrors, rollbacks := b.Node.Mirrors(), b.Controller.Rollbacks()
 
 	for v := range st.EachVolume() {
-		r := states[v.ID]
+		r := b.Controller.VolumeStatus(v.ID)
+		if !mayHaveTask(st, &v, r, mirrors[v.ID]) {
+			continue
+		}
+
 		now := b.gatherVolume(st, v, r, mirrors[v.ID])
 		all = append(all, monitor.Volume{Volume: v, Shown: b.showVolume(st, v, r, now), Now: now.Replicas,
 			Missed: r.Missed, RollbackProgress: rollbacks[v.ID]})
 	}
 
 	return all
+}
+
+// mayHaveTask is false for a volume at rest, which need not be described. Its mirror may be nil.
+func mayHaveTask(st *catalog.State, v *catalog.Volume, r controller.VolumeStatus, open controller.Mirror) bool {
+	isCopying := len(v.InSync) != len(v.Replicas) || len(r.Missed) > 0 || len(st.PoolMoves) > 0
+	isRewriting := v.Flatten || r.Flatten != nil || v.Rollback != nil || v.Share
+	isScrubbing := v.Cursors.Scrub != nil || (open != nil && open.Status().Scrub != nil)
+
+	return isCopying || isRewriting || isScrubbing
 }
 
 // ShowDeletedReplica describes a replica of a volume in the trash.

@@ -16,7 +16,8 @@ func (s *Server) withFreshView(c call) handler {
 		if c.at != leaderOrLocal || s.node.Leading() {
 			s.node.CatchUp(ctx)
 		}
-		if r.Method != http.MethodGet && !c.takesBytes { // no other node has a view of such data
+		// No other node has a view of uploaded bytes, and a rehearsal changes nothing.
+		if r.Method != http.MethodGet && !c.takesBytes && c.pattern != postRehearsal.pattern {
 			defer s.node.Spread(ctx)
 		}
 

@@ -108,6 +108,7 @@ func (l *leadership) Leads() {
 	l.node.shares.Lead(true)
 	l.node.homes.Wake()
 	l.beginTakeOver()
+	l.node.runner.Recheck()
 	l.wakeLoop()
 }
 
@@ -143,6 +144,7 @@ func (l *leadership) Follows() {
 	l.node.shares.Drop(targets.ErrNotServed)
 	l.node.homes.Wake()
 	l.node.hooks.notifyChanged()
+	l.node.runner.Recheck()
 	l.wakeLoop()
 }
 
@@ -167,6 +169,7 @@ func (l *leadership) Changed() {
 	l.node.timeouts.Apply()
 	l.node.controller.ViewChanged()
 	l.node.hooks.notifyChanged()
+	l.node.runner.Recheck()
 	if backups := l.node.catalogBackups; backups != nil {
 		backups.CatalogChanged()
 	}

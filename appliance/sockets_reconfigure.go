@@ -110,7 +110,10 @@ func (n *node) listenForShares(at *listenState) *shares.Sockets {
 // listeningLoop opens and closes sockets as the catalog says. If a port is in use, it retries every few seconds.
 func (n *node) listeningLoop() base.Loop {
 	var tried time.Time
-	return base.Loop{Name: "listening", Every: 250 * time.Millisecond, Step: func(ctx context.Context) error {
+	var seen *catalog.State
+	hasWork := func() bool { return n.cluster.State() != seen || n.listenState.get().fault != nil }
+
+	step := func(ctx context.Context) error {
 		st, was := n.cluster.State(), n.listenState.get()
 		if len(st.Nodes) == 0 || n.isLeaving() {
 			return nil
@@ -141,8 +144,11 @@ func (n *node) listeningLoop() base.Loop {
 		if n.listenState.set(at); hasOtherLinks || at.nfs != was.nfs {
 			n.cluster.Refresh()
 		}
+		seen = st
 		return at.fault
-	}}
+	}
+
+	return base.Loop{Name: "listening", Every: 250 * time.Millisecond, While: hasWork, Step: step}
 }
 
 // updateVirtualServices reopens the sockets at the virtual addresses after NFS was switched on or off. Only a node on

@@ -331,7 +331,7 @@ func (n *node) openLeader(context.Context) (err error) {
 
 // openAdmin makes the subjects, the API, and the metrics.
 func (n *node) openAdmin(context.Context) (err error) {
-	n.runner = &base.Runner{Log: n.log, OnPanic: n.reportPanic}
+	n.runner = &base.Runner{Log: n.log, OnPanic: n.reportPanic, RecheckEvery: 2 * time.Second}
 	n.views = views.New(views.Config{Cluster: n.cluster, Log: n.log,
 		Local: []func(context.Context) error{n.controller.AwaitObserver, n.targets.AwaitSizes}})
 

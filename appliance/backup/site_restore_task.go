@@ -43,7 +43,7 @@ func (c *Calls) registerSiteRestoreTask(r *subject.Registry) {
 	r.AddOutcome(api.TaskSiteRestore, siteRestoreOutcome)
 
 	var attempts map[ids.ID]*siteAttempt
-	r.AddLoops(base.Loop{Name: "site-restore", Every: siteRestoreEvery, While: base.Leading(c.cfg.Cluster),
+	r.AddLoops(base.Loop{Name: "site-restore", Every: siteRestoreEvery, While: c.leadsSiteRestore,
 		Step: func(ctx context.Context) (err error) {
 			attempts, err = c.continueSiteRestores(ctx, attempts)
 			return err
@@ -52,6 +52,17 @@ func (c *Calls) registerSiteRestoreTask(r *subject.Registry) {
 			attempts = nil
 			c.sites.obstacles.Clear()
 		}})
+}
+
+// leadsSiteRestore tells whether this node leads, and a site is being restored.
+func (c *Calls) leadsSiteRestore() bool {
+	for _, r := range c.state().Repositories {
+		if r.SiteRestore.IsRunning() {
+			return base.Leads(c.cfg.Cluster)
+		}
+	}
+
+	return false
 }
 
 // continueSiteRestores advances all running restores, and returns their attempts by id.
@@ -171,7 +182,7 @@ func (c *Calls) siteRestoreTask(st *catalog.State, r catalog.Repository) task.Ta
 	t.Progress = task.Progress{Done: r.SiteRestore.Bytes, Total: r.SiteRestore.Bytes, Seconds: -1}
 
 	jobs := c.jobView(st)
-	for _, v := range st.VolumesByName() {
+	for v := range st.VisibleVolumes() {
 		if !v.Restoring.IsFromBackup() || v.Restoring.Repository != r.ID {
 			continue
 		}

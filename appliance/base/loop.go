@@ -23,7 +23,8 @@ type Loop struct {
 	// AtOnce says that the first step does not wait for Every or Wake.
 	AtOnce bool
 	// While is the condition for running, and is checked before each step; nil means always. Loops that run only on the
-	// leader use Leading.
+	// leader use Leading. While it is false, it is checked only after a change of the catalog or of the leader, and
+	// every few seconds (Runner.Recheck).
 	While func() bool
 	// StopTimeout is for steps that use a disk, which may hang. It is how long the shutdown of the node waits for such
 	// a step. With 0 it waits until the step has returned.

@@ -24,6 +24,9 @@ type Runner struct {
 	Log *slog.Logger
 	// OnPanic is called with the name of a loop that has panicked, unless the loop was failing already.
 	OnPanic func(loop string)
+	// RecheckEvery lets a loop rest while its condition While is false. It then waits for Recheck, which is also called
+	// at this interval, in case a change was not announced. With 0 each loop checks its condition at its own period.
+	RecheckEvery time.Duration
 
 	mu  sync.Mutex // guards the slice below, and the status of each loop in it
 	all []*runningLoop
@@ -48,15 +51,22 @@ func (s Status) isFailing() bool { return s.Panics > 0 && time.Since(s.Panicked)
 type runningLoop struct {
 	Loop
 	runner  *Runner
+	ticks   <-chan time.Time // those of Every, or nil
+	recheck chan struct{}    // signals that While may have another result; capacity 1
 	status  Status
 	backoff time.Duration // how long the loop waited after its last panic; Runner.mu guards it
 }
 
 // Run runs loops until ctx ends, and returns when they have ended.
 func (r *Runner) Run(ctx context.Context, loops ...Loop) {
+	if r.RecheckEvery > 0 {
+		recheck := func(context.Context) error { r.Recheck(); return nil }
+		loops = append(slices.Clip(loops), Loop{Name: "conditions", Every: r.RecheckEvery, Step: recheck})
+	}
+
 	var work sync.WaitGroup
 	for _, loop := range loops {
-		l := &runningLoop{Loop: loop, runner: r, status: Status{Name: loop.Name}}
+		l := &runningLoop{Loop: loop, runner: r, recheck: make(chan struct{}, 1), status: Status{Name: loop.Name}}
 		r.mu.Lock()
 		r.all = append(r.all, l)
 		r.mu.Unlock()
@@ -65,6 +75,18 @@ func (r *Runner) Run(ctx context.Context, loops ...Loop) {
 		work.Go(func() { l.awaitEnd(ctx, ended) })
 	}
 	work.Wait()
+}
+
+// Recheck makes each loop check its condition While, as soon as it is between two steps. It does not block.
+func (r *Runner) Recheck() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	for _, l := range r.all {
+		if l.While != nil && len(l.recheck) == 0 { // Nobody else sends, so there is room.
+			l.recheck <- struct{}{}
+		}
+	}
 }
 
 // Status returns the status of each loop, in the order in which they were given to Run.
@@ -108,35 +130,66 @@ func (l *runningLoop) awaitEnd(ctx context.Context, ended <-chan struct{}) {
 // runUntilDone runs the loop until ctx ends, and restarts it after a panic. A loop with neither Every nor Wake ends as
 // soon as its one step has returned.
 func (l *runningLoop) runUntilDone(ctx context.Context) {
-	var ticks <-chan time.Time
 	if l.Every > 0 {
 		t := time.NewTicker(l.Every)
 		defer t.Stop()
-		ticks = t.C
+		l.ticks = t.C
 	}
-	isSingle := l.Every == 0 && l.Wake == nil
-	due := func() bool { // waits until the next step is due; false means that the loop ends
-		if isSingle {
-			return false
-		}
+
+	// After a panic the next step does not wait for Wake, because the failed step may have consumed the last signal.
+	for atOnce := l.AtOnce || l.isSingle(); atOnce || l.awaitStep(ctx, nil); {
+		atOnce = l.callGuarded(ctx, func() {
+			l.runOnce(ctx)
+			l.rest(ctx)
+		})
+	}
+}
+
+func (l *runningLoop) isSingle() bool { return l.Every == 0 && l.Wake == nil }
+
+func (l *runningLoop) holds() bool { return l.While == nil || l.While() }
+
+// awaitStep waits until the next step is due. It returns false if there is none, or if While is false at a signal on
+// recheck.
+func (l *runningLoop) awaitStep(ctx context.Context, recheck <-chan struct{}) bool {
+	for !l.isSingle() {
 		select {
 		case <-ctx.Done():
-		case <-ticks:
+		case <-l.ticks:
 		case <-l.Wake:
+		case <-recheck:
+			if l.holds() {
+				continue
+			}
+
+			return false
 		}
+
 		return ctx.Err() == nil
 	}
-	// After a panic the next step does not wait for Wake, because the failed step may have consumed the last signal.
-	for atOnce := l.AtOnce || isSingle; atOnce || due(); {
-		atOnce = l.callGuarded(ctx, func() { l.runOnce(ctx, due) })
+
+	return false
+}
+
+// rest waits until While holds. Meanwhile nobody receives the loop's ticks, so they wake no thread.
+func (l *runningLoop) rest(ctx context.Context) {
+	for l.runner.RecheckEvery > 0 && !l.isSingle() && ctx.Err() == nil && !l.holds() {
+		select {
+		case <-ctx.Done():
+		case <-l.recheck:
+		}
+
+		select {
+		case <-l.ticks: // A missed tick would make all loops of a new leader compete with its take-over.
+		default:
+		}
 	}
 }
 
 // runOnce runs the loop for as long as its condition While holds: it calls Begin, then Step each time a step is due,
 // and finally End. It does nothing if While is false at the start.
-func (l *runningLoop) runOnce(ctx context.Context, due func() bool) {
-	holds := func() bool { return l.While == nil || l.While() }
-	if !holds() {
+func (l *runningLoop) runOnce(ctx context.Context) {
+	if !l.holds() {
 		return
 	}
 	if l.End != nil {
@@ -149,7 +202,7 @@ func (l *runningLoop) runOnce(ctx context.Context, due func() bool) {
 	if l.Begin != nil {
 		l.Begin()
 	}
-	for more := true; more; more = due() && holds() {
+	for more := true; more; more = l.awaitStep(ctx, l.recheck) && l.holds() {
 		l.step(ctx)
 	}
 }

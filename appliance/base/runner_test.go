@@ -263,3 +263,45 @@ func TestStopTimeout(t *testing.T) {
 		})
 	}
 }
+
+func TestLoopRestsUntilItsConditionIsAnnounced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var leads atomic.Bool
+		var checks atomic.Int32
+
+		x := newTrial(t)
+		x.RecheckEvery = time.Hour
+		x.run(Loop{Every: time.Second, Step: x.notesStep, End: func() { x.note("end") },
+			While: func() bool { checks.Add(1); return leads.Load() }})
+
+		x.after(time.Minute + time.Second/2)
+		if got := checks.Load(); got > 2 {
+			t.Errorf("expected at most 2 checks of the condition in a minute, got %d", got)
+		}
+
+		leads.Store(true)
+		x.Recheck()
+		x.after(time.Second, "step 1m1s")
+
+		x.Recheck()
+		x.after(time.Second, "step 1m2s")
+
+		leads.Store(false)
+		x.Recheck()
+		x.after(0, "end 1m2.5s")
+	})
+}
+
+func TestRestingLoopNoticesAChangeThatNobodyAnnounces(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var leads atomic.Bool
+
+		x := newTrial(t)
+		x.RecheckEvery = 2500 * time.Millisecond
+		x.run(Loop{Every: time.Second, While: leads.Load, Step: x.notesStep})
+
+		x.after(1500 * time.Millisecond)
+		leads.Store(true)
+		x.after(2*time.Second, "step 3s")
+	})
+}

@@ -140,21 +140,24 @@ func (m *Cache) save(s *catalog.State) error {
 
 // Loop updates the file from the newest state. It also deletes this node's copy of an admin token that was replaced.
 func (m *Cache) Loop(state func() *catalog.State, removeStaleToken func(*catalog.State) error) base.Loop {
+	var seen *catalog.State
 	failed := false
 	step := func(context.Context) error {
-		if err := removeStaleToken(state()); err != nil {
+		st := state()
+		if err := removeStaleToken(st); err != nil {
 			m.log.Warn("this node's admin token has ended, and its file could not be deleted", "err", err)
 		}
-		err := m.save(state())
+		err := m.save(st)
 		if err != nil && !failed {
 			m.log.Error("the list of nodes and the digest of the admin token could not be saved; after a restart "+
 				"without a leader this node would not know them",
 				"err", err)
 		}
-		failed = err != nil
+		seen, failed = st, err != nil
 		return err
 	}
-	return base.Loop{Name: "remembered-nodes", Every: 250 * time.Millisecond, AtOnce: true, Step: step}
+	return base.Loop{Name: "remembered-nodes", Every: 250 * time.Millisecond, AtOnce: true, Step: step,
+		While: func() bool { return failed || state() != seen }}
 }
 
 // Read returns the cached part of the catalog from a state directory, or the zero value if it cannot be read.

@@ -82,6 +82,11 @@ func reportLoop(cl calls.Cluster, virtual Address, log *slog.Logger) base.Loop {
 	known := map[ids.Node]sentReport{}
 	failed := false
 	step := func(ctx context.Context) error {
+		if !virtual.IsOnInterface() {
+			clear(known)
+			return nil
+		}
+
 		all, err := virtual.Connections()
 		if err == nil {
 			reportToAll(ctx, cl, known, all)
@@ -92,7 +97,11 @@ func reportLoop(cl calls.Cluster, virtual Address, log *slog.Logger) base.Loop {
 		failed = err != nil
 		return err
 	}
-	return base.Loop{Name: "telling-clients", Every: checkInterval, While: virtual.IsOnInterface,
+
+	// Nothing announces that the address was taken, but only a leader takes it.
+	mayHaveAddress := func() bool { return cl.IsLeader() || virtual.IsOnInterface() }
+
+	return base.Loop{Name: "telling-clients", Every: checkInterval, While: mayHaveAddress,
 		Begin: func() { clear(known) }, Step: step}
 }
 

@@ -13,8 +13,8 @@ const (
 	maxQueryStreamIdle = 90 * time.Second
 	// maxLongIdleStreams limits how many streams are kept that long, so that all nodes together stay below maxStreams.
 	maxLongIdleStreams = 32
-	// keptStreamPatience is how long a query relies on a kept stream alone.
-	keptStreamPatience = 100 * time.Millisecond
+	// keptStreamTimeout is how long a query relies on a kept stream alone.
+	keptStreamTimeout = 100 * time.Millisecond
 )
 
 // callee is the node that is called, and the way to open a stream to it.
@@ -87,7 +87,7 @@ func (c *Cluster) query(ctx context.Context, to callee, request rpcMessage) (res
 		if err == nil {
 			return response, nil
 		}
-	case <-time.After(keptStreamPatience):
+	case <-time.After(keptStreamTimeout):
 	}
 
 	second, secondErr := onNewStream()

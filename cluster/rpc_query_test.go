@@ -101,7 +101,7 @@ func TestQueryOutlivesAClosedOrSilentStream(t *testing.T) {
 		p.expectAnswer(t, "query", 0, 0)
 
 		go io.Copy(io.Discard, p.replaceKeptStream())
-		p.expectAnswer(t, "query", 0, keptStreamPatience)
+		p.expectAnswer(t, "query", 0, keptStreamTimeout)
 	})
 }
 

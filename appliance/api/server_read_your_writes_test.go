@@ -50,7 +50,8 @@ func TestEachCallWaitsForViews(t *testing.T) {
 		r.Header.Set("Idempotency-Key", NewRequest())
 		s.ServeHTTP(httptest.NewRecorder(), r)
 		want := []string{"catch up", "call"}
-		if method != http.MethodGet && c.file == nil && !c.takesBytes { // A call that streams changes no view.
+		changesNoView := c.file != nil || c.takesBytes || c.pattern == postRehearsal.pattern
+		if method != http.MethodGet && !changesNoView {
 			want = append(want, "spread")
 		}
 		if !slices.Equal(f.waits.steps, want) {

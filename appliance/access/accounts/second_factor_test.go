@@ -57,7 +57,7 @@ func TestSecretsAreShownOnce(t *testing.T) {
 			}
 		}
 		if strings.Count(shown, `"recovery_codes":9`) != 2 ||
-			!strings.Contains(shown, "user anna set up a second factor for anna") {
+			!strings.Contains(shown, "anna set up a second factor for anna") {
 			t.Error(shown)
 		}
 	})

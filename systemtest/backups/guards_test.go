@@ -131,7 +131,7 @@ func (s *site) costsAreShown(vm *disk) {
 	s.Refuses("in the cluster or its trash", "backup delete-gone db --from offsite --yes")
 	s.Run("volume delete db --unexport --purge --yes")
 	s.shows(s.Run("backup delete-gone --all --from offsite --older-than 1d"), "no such backups")
-	s.Refuses("--yes", "backup delete-gone --all --from offsite")
+	s.Refuses("--yes", "backup delete-gone --all --from offsite --accept cuts-host")
 	s.shows(s.Run("backup delete-gone --all --from offsite --yes"), run)
 	s.awaitWithLeader("only the backups of vm1 to be left", func(api.Status) bool {
 		left := ask[api.BackupList](s, "backup list --from offsite").Backups

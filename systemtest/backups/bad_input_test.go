@@ -59,7 +59,7 @@ func TestBadCommands(t *testing.T) {
 		{"repository confirm offsite" + wrong, "prints the sheet again"},
 		{"repository set offsite --key-file " + wrongKey, "check both parts of the key"},
 		{"repository set offsite --address " + bucket + "/new", "not there"},
-		{"repository remove offsite", "nobody has confirmed"},
+		{"repository remove offsite --accept cuts-host", "nobody has confirmed"},
 		{"backup create vm2", "pmsapp volume list"},
 		{"backup create vm1 --to elsewhere", "pmsapp repository list"},
 		{"backup restore", "--all"},
@@ -68,7 +68,7 @@ func TestBadCommands(t *testing.T) {
 		{"backup restore vm1 good", "--as"},
 		{"backup restore vm1 good --path etc", "share"},
 		{"backup restore --all --run bad", "--runs"},
-		{"backup delete vm1 good", "--yes"},
+		{"backup delete vm1 good --accept cuts-host", "--yes"},
 		{"backup cancel vm1", "pmsapp status"},
 	} {
 		out := s.Refuses(c.shows, c.command)

@@ -127,7 +127,7 @@ func TestMappedVolumeThatAHostNeverUsedMayBeTakenAway(t *testing.T) {
 	x.Must(x.Kill(1 - leader))
 	x.Must(x.Start(1 - leader))
 	x.AwaitHealthy()
-	x.refuses(api.CutsHost, "DELETE /v1/maps/{volume}/{host} unknown h", "", "h uses unknown")
+	x.refuses(api.CutsHost, "DELETE /v1/maps/{volume}/{host} unknown h", "", "h used unknown")
 }
 
 func TestForecastKnowsTheHostsAndTheDeadNodes(t *testing.T) {

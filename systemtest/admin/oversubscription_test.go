@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -35,7 +36,8 @@ func TestOverSubscription(t *testing.T) {
 	st := c.AwaitStatus("the pools to be known", func(s api.Status) bool {
 		return s.Leader != "" && pool(s, "node1").Size > 0 && pool(s, "node2").Size > 0 && pool(s, "node3").Size > 0
 	})
-	size := pool(st, "node1").Size / 100 * 6 &^ 4095
+	first := pool(st, "node1") // The limit ignores its automatic size.
+	size := cmp.Or(first.Bounds.ProvisioningSize, first.Size) / 100 * 6 &^ 4095
 	on := []string{"node1", "node2"}
 	refused := func(err error) {
 		t.Helper()

@@ -153,8 +153,11 @@ func TestForecastKnowsTheHostsAndTheDeadNodes(t *testing.T) {
 	expect("tune forecast", "No guest notices")
 
 	x.Must(x.Kill(1 - leader))
-	x.awaitClaim(api.ClaimSomethingStops)
-	expect("tune forecast", "until it is back")
+	x.Await("a forecast without a failover", func(context.Context) (bool, error) {
+		got, err := x.Try("tune forecast")
+
+		return strings.Contains(got, "until it is back"), err
+	})
 }
 
 func TestEndOfRedirectionCutsAConnectedHost(t *testing.T) {

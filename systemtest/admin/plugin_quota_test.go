@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -31,7 +32,8 @@ func TestPluginLimits(t *testing.T) {
 			return len(n.Pools) == 0 || n.Pools[0].Size <= 0
 		})
 	})
-	s := pluginSite{Site: c, admin: c.Client(), pool: st.Nodes[0].Pools[0].Size}
+	pool := st.Nodes[0].Pools[0] // The limits ignore its automatic size.
+	s := pluginSite{Site: c, admin: c.Client(), pool: cmp.Or(pool.Bounds.ProvisioningSize, pool.Size)}
 	token, err := s.admin.AddToken(s.Ctx, api.NewAccess{Name: "pms", Role: "plugin", Prefix: "pms-"})
 	s.Must(err)
 	s.plugin, err = api.NewClient([]string{c.Nodes[1-c.Index(st.Leader)].Config.Address.API}, token.Token)

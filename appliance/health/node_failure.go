@@ -60,7 +60,7 @@ func (f Facts) FailoverRemedy() string {
 	leader, _ := f.Node(f.Leader)
 	step := whatif.Stop(leader.Name)
 
-	all := slices.Concat(f.stopsWithout(leader, false), f.PathObstacles(step), f.AddressObstacles(step))
+	all := slices.Concat(f.stopsIn(f.WhatIfCluster(), leader), f.PathObstacles(step), f.AddressObstacles(step))
 	all = slices.DeleteFunc(all, func(o Obstacle) bool { return o.Kind == OnlyCopy })
 	if len(all) == 0 {
 		return ""
@@ -73,7 +73,7 @@ func (f Facts) FailoverRemedy() string {
 func (f Facts) StopsWithLeader() (lines []string) {
 	leader, _ := f.Node(f.Leader)
 
-	for _, o := range f.stopsForHosts(f.stopsWithout(leader, false)) {
+	for _, o := range f.stopsForHosts(f.stopsIn(f.WhatIfCluster(), leader)) {
 		if o.Kind == OnlyCopy {
 			lines = append(lines, o.Text+" for that node; "+o.Todo)
 		}

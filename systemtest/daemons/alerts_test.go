@@ -165,7 +165,7 @@ func TestFullStateRefusesChanges(t *testing.T) {
 	state := smallDisk(t)
 	c := testsite.New(t, testsite.Options{Nodes: 1, Change: func(_ int, cfg *config.Config) { cfg.State = state }})
 	freeSpace := keepFull(t, state)
-	warning{c, "state-disk", "is full"}.comes()
+	warning{c, "state-disk", "is full, so"}.comes() // The warning for little space says "when it is full".
 	_, err := c.Client().CreateVolume(t.Context(), api.NewVolume{Name: "v", Size: 64 << 20, Replicas: 1})
 	if !errors.Is(err, api.ErrConflict) || !strings.Contains(err.Error(), "free some space there") {
 		t.Error("a change: ", err)

@@ -192,7 +192,8 @@ func (s *site) probe(mayCut, handsOver bool, report func(string, ...any)) measur
 	m := s.measure(status)
 
 	weak := append(weakPoints(status), s.loneHosts()...)
-	isAnyHostCutOff := len(s.cutOff) > 0
+	isDemoted := status.Standby != nil && status.Standby.Role == "demoted" // It admits no host to a paired volume.
+	isAnyHostCutOff := len(s.cutOff) > 0 || isDemoted
 
 	// The nodes report new sessions with a delay.
 	agrees := func(now api.Status) bool { return (now.Safety.Claim == api.ClaimNothingStops) == (len(weak) == 0) }

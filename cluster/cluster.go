@@ -126,6 +126,7 @@ type Cluster struct {
 	change      chan struct{} // signals that the state machine has a newer state; capacity 1
 	refresh     chan struct{} // signals that DescribeNode returns something new; capacity 1
 	revote      chan struct{} // signals that watchVotes may have something to do; capacity 1
+	hangups     chan hangup   // for watchLeaderCrashes; capacity 1
 	started     chan struct{} // closed when raft is set
 	ctx         context.Context
 	cancel      context.CancelFunc
@@ -171,6 +172,7 @@ func Open(ctx context.Context, cfg Config, handlers map[string]Handler) (_ *Clus
 		notify: make(chan bool, 64), change: make(chan struct{}, 1), refresh: make(chan struct{}, 1),
 		revote: make(chan struct{}, 1), started: make(chan struct{}), membershipCache: map[peer]cachedMembership{},
 		recording: newChanMutex(), voting: newChanMutex(), mu: newChanMutex(), lineage: newLineageState()}
+	c.hangups = make(chan hangup, 1)
 	c.callbacks.pending = map[ids.Node]*callback{}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.fsm = newFSM(func() {
@@ -209,6 +211,7 @@ func Open(ctx context.Context, cfg Config, handlers map[string]Handler) (_ *Clus
 	}
 	c.mux.serve()
 	c.work.Go(c.watchLeadership)
+	c.work.Go(c.watchLeaderCrashes)
 	c.work.Go(c.watchChanges)
 	c.work.Go(c.watchNodes)
 	c.work.Go(c.watchLineage)
@@ -218,7 +221,7 @@ func Open(ctx context.Context, cfg Config, handlers map[string]Handler) (_ *Clus
 			c.cfg.Observer.Failed(err)
 		}
 	})
-	c.work.Go(func() { compactLogLoop(c.ctx, c.raft, c.fsm, c.store, c.log) })
+	c.work.Go(func() { compactLogLoop(c.ctx, c.transport, c.fsm, c.store, c.log) })
 	return c, nil
 }
 
@@ -237,12 +240,12 @@ func (c *Cluster) listen() error {
 	if c.gossip, err = newGossip(c.id, c.cfg); err != nil {
 		return err
 	}
-	c.mux.streams[streamRaft] = func(conn net.Conn, _ ids.Node) {
+	c.mux.streams[streamRaft] = func(conn net.Conn, from ids.Node) {
 		if c.isSuperseded() {
 			conn.Close()
 			return
 		}
-		c.stable.put(c.guardVersion(conn))
+		c.stable.put(leaderConn{c.guardVersion(conn), c, from})
 	}
 	c.mux.streams[streamLineage] = c.serveLineageExchange
 	c.mux.streams[streamGossip] = func(conn net.Conn, _ ids.Node) { c.gossip.wire.enqueueStream(conn) }

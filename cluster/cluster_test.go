@@ -44,6 +44,8 @@ type machine struct {
 
 	dialDelay atomic.Int64 // a time.Duration
 
+	closing <-chan struct{} // closed when a node that has crashed is gone; nil if none has
+
 	mu     sync.Mutex // guards the fields below
 	failed error
 	copies []string // the addresses of machines that were refused as copies of this one
@@ -75,6 +77,10 @@ func (m *machine) Failed(err error) {
 
 func (m *machine) open() error {
 	m.t.Helper()
+	if m.closing != nil {
+		<-m.closing
+	}
+
 	log := slog.New(slog.NewTextHandler(testLog{m}, nil))
 	listed := m.listed
 	c, err := Open(m.t.Context(), Config{Dir: m.dir, Listen: m.addr, Advertise: m.addr, Observer: m, Log: log,

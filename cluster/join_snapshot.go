@@ -18,7 +18,7 @@ func (c *Cluster) snapshotBeforeJoin(node ids.Node) {
 		c.fsm.applied.Load()-c.fsm.saved.Load() < maxLogBeforeJoin {
 		return
 	}
-	if err := snapshotNow(c.raft, c.fsm, c.store, raft.DefaultConfig().TrailingLogs); err != nil {
+	if err := snapshotNow(c.transport, c.fsm, c.store, raft.DefaultConfig().TrailingLogs); err != nil {
 		c.log.Debug("a new node gets an older snapshot", "err", err)
 	}
 }

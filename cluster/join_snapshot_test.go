@@ -20,7 +20,7 @@ func TestSnapshotBeforeJoin(t *testing.T) {
 			}
 		}
 		propose()
-		if err := snapshotNow(lead.raft, lead.fsm, lead.store, 1); err != nil {
+		if err := snapshotNow(lead.transport, lead.fsm, lead.store, 1); err != nil {
 			t.Fatal(err)
 		}
 		for lead.fsm.applied.Load()-lead.fsm.saved.Load() < maxLogBeforeJoin {

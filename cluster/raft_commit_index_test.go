@@ -52,7 +52,7 @@ func TestRestartKeepsChangeOfAccess(t *testing.T) {
 		for _, change := range changes {
 			commitEverywhere(t, all, change.grant)
 			for _, m := range all {
-				if err := snapshotNow(m.c.raft, m.c.fsm, m.c.store, 1); err != nil {
+				if err := snapshotNow(m.c.transport, m.c.fsm, m.c.store, 1); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -102,7 +102,7 @@ func (v *voter) start(first ...raft.Server) {
 	v.raft = r
 	var ctx context.Context
 	ctx, v.cancel = context.WithCancel(context.Background())
-	v.work.Go(func() { compactLogLoop(ctx, r, v.fsm, v.store, slog.New(slog.DiscardHandler)) })
+	v.work.Go(func() { compactLogLoop(ctx, v.trans, v.fsm, v.store, slog.New(slog.DiscardHandler)) })
 }
 
 // voterLeadership lets a voter with a journal append in parallel.

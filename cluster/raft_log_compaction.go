@@ -111,17 +111,17 @@ func (f *fsm) trailingBytes() int64 {
 }
 
 // snapshotNow makes Raft take a snapshot and shorten the log.
-func snapshotNow(r *raft.Raft, f *fsm, s *store, most uint64) error {
+func snapshotNow(t *watchedTransport, f *fsm, s *store, most uint64) error {
 	n, err := s.trailingEntries(most, f.trailingBytes())
 	if err != nil {
 		return err
 	}
-	rc := r.ReloadableConfig()
-	rc.TrailingLogs = n
-	if err := r.ReloadConfig(rc); err != nil {
+
+	if err := t.reconfigure(func(rc *raft.ReloadableConfig) { rc.TrailingLogs = n }); err != nil {
 		return err
 	}
-	return r.Snapshot().Error()
+
+	return t.raft.Load().Snapshot().Error()
 }
 
 // nearlyFull is the fraction of the space for file trees at which the first warning is logged. The next warning comes
@@ -147,12 +147,12 @@ func warnTreeSpace(used, from float64, log *slog.Logger) float64 {
 
 // compactLogLoop takes snapshots until ctx ends. It also makes the store begin its journal as soon as the upgrade
 // allows it.
-func compactLogLoop(ctx context.Context, r *raft.Raft, f *fsm, s *store, log *slog.Logger) {
+func compactLogLoop(ctx context.Context, t *watchedTransport, f *fsm, s *store, log *slog.Logger) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	var next, pauseEnd time.Time // next is the end of the delay after a failure
 	full := nearlyFull
-	most := r.ReloadableConfig().TrailingLogs
+	most := t.raft.Load().ReloadableConfig().TrailingLogs
 	for {
 		select {
 		case <-ctx.Done():
@@ -175,7 +175,7 @@ func compactLogLoop(ctx context.Context, r *raft.Raft, f *fsm, s *store, log *sl
 			continue
 		}
 		began := time.Now()
-		err := snapshotNow(r, f, s, most)
+		err := snapshotNow(t, f, s, most)
 		pauseEnd = time.Now().Add(snapshotPauseFactor * time.Since(began))
 		if err != nil && !errors.Is(err, raft.ErrRaftShutdown) && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 			log.Warn("the catalog's log could not be shortened", "err", err)

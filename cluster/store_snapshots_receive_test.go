@@ -242,7 +242,7 @@ func TestReceiveByRaft(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := snapshotNow(lead.raft, lead.fsm, lead.store, 1); err != nil {
+		if err := snapshotNow(lead.trans, lead.fsm, lead.store, 1); err != nil {
 			t.Fatal(err)
 		}
 		away.start()

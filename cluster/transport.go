@@ -43,6 +43,10 @@ type watchedTransport struct {
 
 	// The field raft is the Raft that uses this transport. It is set before the first request arrives.
 	raft atomic.Pointer[raft.Raft]
+	// reconfiguring is held while Raft's configuration is read, changed and reloaded.
+	reconfiguring sync.Mutex
+
+	preVotesFrom atomic.Pointer[time.Time] // no pre-vote is requested before this time; see leader_crash.go
 
 	heartbeats    chan raft.RPC             // on their way to Raft's main loop; capacity 1
 	lastHeartbeat atomic.Pointer[time.Time] // when one of the present term was last answered
@@ -77,6 +81,18 @@ func newTransport(l raft.StreamLayer, timeout time.Duration, log hclog.Logger,
 // useStore tells the transport which store its Raft has. It must be called before Raft starts.
 func (t *watchedTransport) useStore(s *store) {
 	t.awaitDurable, t.snapshotIndex = s.awaitDurable, s.snapshotIndex.Load
+}
+
+// reconfigure changes the settings of the running Raft.
+func (t *watchedTransport) reconfigure(change func(*raft.ReloadableConfig)) error {
+	t.reconfiguring.Lock()
+	defer t.reconfiguring.Unlock()
+
+	r := t.raft.Load()
+	rc := r.ReloadableConfig()
+	change(&rc)
+
+	return r.ReloadConfig(rc)
 }
 
 // serverAddress returns an address of the form ID@ADDRESS, which names both a node's identity and its network address.
@@ -248,6 +264,8 @@ func (t *watchedTransport) RequestVote(id raft.ServerID, addr raft.ServerAddress
 
 func (t *watchedTransport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, args *raft.RequestPreVoteRequest,
 	resp *raft.RequestPreVoteResponse) error {
+	t.awaitCandidateDelay()
+
 	return t.retryOnStaleConn(id, func() error {
 		return t.NetworkTransport.RequestPreVote(id, serverAddress(id, addr),
 			args, resp)

@@ -17,7 +17,14 @@ type watchedPipeline struct {
 	out  chan raft.AppendFuture
 	once sync.Once
 	over chan struct{}
+
+	// These describe the last request that was sent. Only Raft's sending goroutine uses them.
+	commitIndex uint64
+	sent        time.Time
 }
+
+// idleAppendInterval is how often a follower is told again of a commit index that has not moved.
+const idleAppendInterval = 2 * time.Second
 
 func newPipeline(t *watchedTransport, id raft.ServerID, p raft.AppendPipeline) *watchedPipeline {
 	w := &watchedPipeline{AppendPipeline: p, t: t, id: id, out: make(chan raft.AppendFuture), over: make(chan struct{})}
@@ -71,15 +78,28 @@ func (w *watchedPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *r
 		return nil, err
 	}
 
+	if w.isRepetition(args) {
+		return nil, nil // Raft ignores the future, and counts only a response as a contact.
+	}
+
 	gcstall.Wait() // A follower takes each request for a heartbeat.
 
 	w.t.paces.to(w.id).limitBatch(args)
 	began := time.Now()
+	w.commitIndex, w.sent = args.LeaderCommitIndex, began
+
 	f, err := w.AppendPipeline.AppendEntries(args, resp)
 	if err != nil {
 		w.t.updatePacer(w.id, args.Entries, began, err)
 	}
 	return f, err
+}
+
+// isRepetition tells whether a request would tell the follower nothing. Raft makes one after each CommitTimeout. It is
+// still sent to a follower that has missed a heartbeat, so that a dead connection is replaced before it is needed.
+func (w *watchedPipeline) isRepetition(args *raft.AppendEntriesRequest) bool {
+	return len(args.Entries) == 0 && args.LeaderCommitIndex == w.commitIndex &&
+		time.Since(w.sent) < idleAppendInterval && w.t.silentFor(w.id) < w.t.timeout/4
 }
 
 func (w *watchedPipeline) Consumer() <-chan raft.AppendFuture { return w.out }

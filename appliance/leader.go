@@ -39,6 +39,7 @@ type leadership struct {
 	// isLoopDue makes the method run do at its next tick what it does when it is woken. Changes of single replicas set
 	// it, because there may be some for each volume.
 	isLoopDue atomic.Bool
+	due       chan struct{} // signals that isLoopDue was set; buffers one signal
 
 	exportMu sync.Mutex     // held while the targets are updated to the newest state of the catalog; guards exported
 	exported *catalog.State // the newest state that the targets are known to agree with; nil: there is none
@@ -62,7 +63,8 @@ func newLeadership(n *node) *leadership {
 	atFloor := make(chan struct{})
 
 	return &leadership{node: n, atFloor: atFloor, reachFloor: sync.OnceFunc(func() { close(atFloor) }),
-		wake: make(chan struct{}, 1), ready: make(chan struct{}), stopped: make(chan struct{}),
+		wake: make(chan struct{}, 1), due: make(chan struct{}, 1),
+		ready: make(chan struct{}), stopped: make(chan struct{}),
 		mirrors: map[ids.Volume]controller.Mirror{}, openSnapshots: map[ids.Volume]servedSnapshot{},
 		rollingBack: map[ids.Volume]bool{}, delegated: map[ids.Volume]bool{}, asShare: map[ids.Volume]bool{}}
 }
@@ -91,6 +93,18 @@ func (l *leadership) hasReachedFloor() bool {
 func (l *leadership) wakeLoop() {
 	select {
 	case l.wake <- struct{}{}:
+	default:
+	}
+}
+
+// wakeLoopSoon makes the loop in the method run check the state at its next tick. It does not block.
+func (l *leadership) wakeLoopSoon() {
+	if l.isLoopDue.Swap(true) {
+		return
+	}
+
+	select {
+	case l.due <- struct{}{}:
 	default:
 	}
 }
@@ -157,7 +171,7 @@ func (l *leadership) Changed() {
 	l.node.replicas.StopAtReserve(schedules.StoppedAtReserve(l.node.cluster.State()))
 	l.node.homes.Wake()
 	if l.areTargetsCurrent() {
-		l.isLoopDue.Store(true)
+		l.wakeLoopSoon()
 	} else {
 		if err := l.applyExports(); err != nil {
 			l.node.log.Error("the exports in the catalog cannot all be offered to hosts", "err", err)
@@ -331,6 +345,12 @@ func (l *leadership) isClosing() bool {
 	return l.closing
 }
 
+// The method run checks the state at these intervals, in case a change was not announced.
+const (
+	leaderTick   = 200 * time.Millisecond
+	followerTick = 2 * time.Second
+)
+
 // run keeps the virtual address on the leader. It takes the address only when this node either serves or holds (queues)
 // the SCSI commands for every LUN at that address. So a host that uses the virtual address never gets NOT READY, which
 // some hosts treat as a failure. The same loop also watches the links to the other nodes.
@@ -341,12 +361,18 @@ func (l *leadership) run(ctx context.Context) {
 		s := &l.node.sockets
 		l.node.links.Run(ctx, slices.Concat(s.portals, s.nfs.Streams(), []net.Listener{s.api}))
 	})
-	tick := time.NewTicker(200 * time.Millisecond)
+	tick := time.NewTicker(leaderTick)
 	defer tick.Stop()
 	for {
 		l.mu.Lock()
 		want := l.leading && !l.closing
 		l.mu.Unlock()
+
+		ticks := tick.C
+		if !want && !l.isLoopDue.Load() {
+			ticks = nil // A tick that nobody awaits wakes no thread.
+		}
+
 		if want && !l.coversAllLUNs() {
 			l.holdUnservedLUNs()
 			want = l.coversVirtualLUNs() && l.node.cluster.State().Leader == l.node.cluster.Self()
@@ -359,7 +385,11 @@ func (l *leadership) run(ctx context.Context) {
 			l.coldStart.close()
 			return
 		case <-l.wake:
-		case <-tick.C:
+		case <-l.due:
+			continue
+		case <-time.After(followerTick):
+			continue
+		case <-ticks:
 			if !l.isLoopDue.Swap(false) {
 				continue
 			}

@@ -89,7 +89,7 @@ func (l *leadership) followRollbacks() {
 		switch {
 		case !l.rollingBack[id]:
 		case l.node.shares.Uses(id): // Its last writes must not follow those of the rollback.
-			l.isLoopDue.Store(true)
+			l.wakeLoopSoon()
 		default:
 			l.node.controller.StartRollback(id)
 		}

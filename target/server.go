@@ -43,6 +43,7 @@ type Server struct {
 	lastShort atomic.Int64
 	begin     time.Time // when the server was made
 	dropped   droppedSessions
+	accepted  chan struct{} // wakes the watchdog for the first connection; capacity 1
 
 	mu        sync.Mutex
 	listeners map[net.Listener]struct{}
@@ -82,7 +83,7 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{cfg: cfg, log: cfg.Log, budget: newMemoryBudget(cfg.Limits), begin: time.Now(),
-		quit:      make(chan struct{}),
+		quit: make(chan struct{}), accepted: make(chan struct{}, 1),
 		listeners: map[net.Listener]struct{}{}, conns: map[net.Conn]*acceptedConn{}, sessions: map[*session]struct{}{},
 		ports: map[sessionKey]*session{}, tsihs: map[uint16]*session{}, refused: loggedRefusals{},
 		retryTimeouts:    map[netip.Addr]time.Time{},
@@ -128,6 +129,13 @@ func (s *Server) isClosed() bool {
 	return s.closed
 }
 
+func (s *Server) hasConns() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	return len(s.conns) > 0
+}
+
 // startConn starts the goroutine that serves a new connection, unless there are too many connections.
 func (s *Server) startConn(c net.Conn) {
 	s.mu.Lock()
@@ -146,6 +154,11 @@ func (s *Server) startConn(c net.Conn) {
 		}
 		return
 	}
+	if len(s.conns) == 0 && len(s.accepted) == 0 { // Nobody sends without mu, so there is room.
+		s.clock.Store(int64(time.Since(s.begin)))
+		s.accepted <- struct{}{}
+	}
+
 	s.conns[c] = &acceptedConn{from: from, since: time.Now()}
 	s.work.Add(1)
 	s.mu.Unlock()

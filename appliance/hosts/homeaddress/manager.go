@@ -24,6 +24,8 @@ import (
 const (
 	// pollInterval is how often a node checks its connections and sessions.
 	pollInterval = 250 * time.Millisecond
+	// idleInterval replaces it in a cluster without home addresses.
+	idleInterval = 2 * time.Second
 	// faultAfter is how long a node may fail to bind a home address before it reports a fault. The delay gives the
 	// former holder time to release the address.
 	faultAfter = 2 * time.Second
@@ -164,16 +166,24 @@ func (k *Manager) Abandon(ctx context.Context) {
 func (k *Manager) Run(ctx context.Context) {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
-	for {
+
+	for ticks := tick.C; ; {
 		select {
 		case <-ctx.Done():
 			k.setLeading(ctx, false)
 			k.hold(nil)
 			return
 		case <-k.wake:
-		case <-tick.C:
+		case <-ticks:
 			k.collectState()
+
+			if len(k.cfg.Cluster.State().Homes) == 0 && len(k.held) == 0 {
+				ticks = time.After(idleInterval)
+				continue
+			}
 		}
+
+		ticks = tick.C
 		st := k.cfg.Cluster.State()
 		wanted := k.wantedAddresses(st)
 		k.addReturning(st, wanted)

@@ -23,6 +23,9 @@ const (
 // lateUpdates is for how many updates the reports of a thin pool may lack the space that a pool has freed.
 const lateUpdates = 15
 
+// plainInterval is how often an open pool on a plain disk is checked for layers. Only a move of its data can add one.
+const plainInterval = time.Minute
+
 // Watcher knows the layers below a node's pools. Only one goroutine may call Update. Describe is safe for concurrent
 // use, and never waits.
 type Watcher struct {
@@ -37,7 +40,9 @@ type watchedPool struct {
 	isOpen  bool
 	used    int64 // the bytes in use
 	updated time.Time
-	freed   [lateUpdates]int64 // by how much used has fallen in the last updates, the latest first
+	// surveyed is when /sys was last read for this pool.
+	surveyed time.Time
+	freed    [lateUpdates]int64 // by how much used has fallen in the last updates, the latest first
 }
 
 type watchedLayer struct {
@@ -50,8 +55,14 @@ type watchedLayer struct {
 func (w *Watcher) Update(pools []replica.PoolInfo) map[ids.Pool]poolspace.Below {
 	readings := map[ids.Pool][]reading{}
 	sharers := map[string]int64{} // how many open pools take from each layer
+	surveyed := map[ids.Pool]time.Time{}
 	for _, p := range pools {
-		readings[p.ID] = survey(w.Root, p.Path)
+		if last := w.last(p.ID); last.isOpen && len(last.layers) == 0 && time.Since(last.surveyed) < plainInterval {
+			surveyed[p.ID] = last.surveyed
+			continue
+		}
+
+		readings[p.ID], surveyed[p.ID] = survey(w.Root, p.Path), time.Now()
 
 		for _, r := range readings[p.ID] {
 			if p.Size > 0 && !r.Reserved {
@@ -63,7 +74,7 @@ func (w *Watcher) Update(pools []replica.PoolInfo) map[ids.Pool]poolspace.Below 
 	next, below := map[ids.Pool]watchedPool{}, map[ids.Pool]poolspace.Below{}
 	for _, p := range pools {
 		last := w.last(p.ID)
-		pool := watchedPool{isOpen: p.Size > 0, used: p.Size - p.Free, updated: time.Now()}
+		pool := watchedPool{isOpen: p.Size > 0, used: p.Size - p.Free, updated: time.Now(), surveyed: surveyed[p.ID]}
 		pool.freed[0] = max(last.used-pool.used, 0)
 		copy(pool.freed[1:], last.freed[:])
 

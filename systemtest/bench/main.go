@@ -3,6 +3,7 @@
 // command prints medians and ratios. The cluster has two LUNs: one with two replicas, one of them at the leader, and
 // one with a single replica, at the leader. Writes are also compared with the disk itself, which gets two copies.
 // Before each case that writes, the LUNs get a new snapshot, as the default schedule gives them each hour.
+// First overwrites are compared with their floor, which makes only the disk requests of our design.
 // With -uncached it measures reads from the disk instead, and compares them with a plain file.
 // `make bench` runs it. It needs root and the Debian package tgt, and nothing else may run on the machine.
 package main
@@ -74,6 +75,10 @@ func jobs() []job {
 			{"office", load.Case{Office: true, Bytes: 4 * k, Depth: 4, Random: true, Sessions: 8}, nil},
 		}
 	}
+	first := func(bytes, depth int) load.Case {
+		return load.Case{Write: true, Bytes: bytes, Depth: depth, Random: bytes == 4*k, Fresh: new(load.FreshPlaces)}
+	}
+
 	return []job{
 		{"4k-random-write-qd1", random(true, 1, 1), map[int]float64{2: 0.9, 1: 1}},
 		{"4k-random-write-8-sessions-qd1", random(true, 1, 8), nil},
@@ -86,6 +91,10 @@ func jobs() []job {
 		{"256k-sequential-read-qd8", load.Case{Bytes: 256 * k, Depth: 8}, map[int]float64{2: 1.8, 1: 1.2}},
 		{"4k-random-read-64-sessions-qd32", random(false, 32, manySessions), nil},
 		{"4k-random-write-64-sessions-qd32", random(true, 32, manySessions), nil},
+		{"4k-scattered-first-overwrite-qd1", first(4*k, 1), map[int]float64{2: 0.5}},
+		{"4k-scattered-first-overwrite-qd32", first(4*k, 32), map[int]float64{2: 0.7}},
+		{"64k-sequential-first-overwrite-qd1", first(64*k, 1), nil},
+		{"256k-sequential-first-overwrite-qd8", first(256*k, 8), nil},
 	}
 }
 
@@ -126,12 +135,17 @@ func run(ctx context.Context) error {
 	defer os.RemoveAll(dir)
 	var sides []*side
 	if !*uncached { // tgtd always reads through the page cache
+		floor, err := startUndoFloor(dir)
+		if err != nil {
+			return fmt.Errorf("the floor of first overwrites: %w", err)
+		}
+
 		theirs, err := startTgtd(ctx, dir)
 		if err != nil {
 			return fmt.Errorf("tgtd: %w", err)
 		}
 		defer theirs[0].stop()
-		sides = append(sides, theirs...)
+		sides = append([]*side{floor}, theirs...)
 	}
 	bare, err := startFiles(dir, 2)
 	if err != nil {
@@ -204,9 +218,9 @@ func fill(ctx context.Context, sides []*side) error {
 func compare(ctx context.Context, j job, sides []*side) error {
 	sides = slices.DeleteFunc(slices.Clone(sides), func(s *side) bool { return !s.runs(j) })
 	for _, s := range sides {
-		if (j.Write || j.Office) && s.snapshot != nil {
-			if err := s.snapshot.Renew(ctx); err != nil {
-				return fmt.Errorf("the snapshot of %s: %w", s.name, err)
+		if j.Write || j.Office {
+			if err := s.renewSnapshot(ctx); err != nil {
+				return err
 			}
 		}
 
@@ -221,8 +235,13 @@ func compare(ctx context.Context, j job, sides []*side) error {
 	for round := range *rounds + 1 {
 		for _, i := range measure.Order(round, len(sides)) {
 			s := sides[i]
+			c, err := s.nextCase(ctx, j.Case)
+			if err != nil {
+				return err
+			}
+
 			before := measure.Usage(s.procs)
-			r, err := s.disk.Run(ctx, j.Case, *length)
+			r, err := s.disk.Run(ctx, c, *length)
 			if err != nil {
 				return fmt.Errorf("%s on %s: %w", j.name, s.name, err)
 			}

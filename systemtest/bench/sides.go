@@ -33,7 +33,38 @@ type side struct {
 	isRawDisk bool     // the side is the disk itself, which has neither sessions nor a cache
 	isEmpty   bool     // its LUN is only for newDataCase
 
+	isUndoFloor bool // it takes part only in the cases of first overwrites
+
 	snapshot *load.HourlySnapshot // nil if its LUN gets none
+	fresh    load.FreshPlaces     // what first overwrites have used since that snapshot
+}
+
+func (s *side) renewSnapshot(ctx context.Context) error {
+	s.fresh = load.FreshPlaces{}
+	if s.snapshot == nil {
+		return nil
+	}
+
+	if err := s.snapshot.Renew(ctx); err != nil {
+		return fmt.Errorf("the snapshot of %s: %w", s.name, err)
+	}
+
+	return nil
+}
+
+// nextCase returns a case for the side's next run. First overwrites get the side's own fresh places.
+func (s *side) nextCase(ctx context.Context, c load.Case) (_ load.Case, err error) {
+	if c.Fresh == nil {
+		return c, nil
+	}
+
+	if s.fresh.IsHalfUsed(*size) {
+		err = s.renewSnapshot(ctx)
+	}
+
+	c.Fresh = &s.fresh
+
+	return c, err
 }
 
 // disk is what a side is measured by. *load.Disk says what the methods do.
@@ -47,6 +78,10 @@ type disk interface {
 func (s *side) runs(j job) bool {
 	if s.isEmpty != (j.name == newDataCase) {
 		return false
+	}
+
+	if j.Fresh != nil || s.isUndoFloor {
+		return j.Fresh != nil && (s.isUndoFloor || s.snapshot != nil)
 	}
 
 	return !s.isRawDisk || ((j.Write || *uncached) && j.Sessions <= 1)

@@ -25,6 +25,8 @@ type Case struct {
 	// Office makes the sessions work like the guests of an office: three of ten commands write, and the sessions have
 	// the depths from 1 to Depth.
 	Office bool
+	// Fresh chooses the places of the commands, unless it is nil. A run ends early if there is none left.
+	Fresh *FreshPlaces
 }
 
 // Result is the result of one run.
@@ -136,6 +138,11 @@ func (r *run) prepare(s *slot) bool {
 	}
 	var off int64
 	switch {
+	case r.c.Fresh != nil:
+		var ok bool
+		if off, ok = r.c.Fresh.Next(r.c, r.d.Size); !ok {
+			return false
+		}
 	case r.c.Random:
 		off = r.random.Int64N((r.d.Size-r.c.Shift)/int64(r.c.Bytes)) * int64(r.c.Bytes)
 	default:

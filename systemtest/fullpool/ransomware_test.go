@@ -41,7 +41,11 @@ func (s *site) beginAttack() (good api.Snapshot, level float64) {
 	s.RunSchedule("safe")
 	good, level = s.snapshotsOf("vm")[1], s.percent()
 
-	s.Must(s.Write("vm", 0, noticedAt))
+	// If the leader notices the attack during this write, it stops the volume at the pool's reserve.
+	if err := s.Write("vm", 0, noticedAt); !isNoSpace(err) {
+		s.Must(err)
+	}
+
 	s.RunSchedule("safe")
 	s.waitWarning("unusual-rewrite", true)
 

@@ -224,8 +224,8 @@ func (p *planner) planVolume(v Volume, b *api.Backup) {
 	switch {
 	case exists && !filling:
 		s = p.addStep(kind, v.Name, api.StepDone, "", nil)
-	case filling && !job.HasFailed():
-		s = p.addStep(kind, v.Name, api.StepRestoring, "", nil)
+	case filling && job.State != api.JobFailed && (!job.Retrying || !p.Retry || b == nil || wasTried):
+		s = p.addStep(kind, v.Name, api.StepRestoring, "", nil) // After a failed attempt, the job makes another.
 		s.Job = job.ID
 	case filling && (!p.Retry || b == nil || wasTried):
 		s = p.addStep(kind, v.Name, api.StepFailed, job.Why, nil)

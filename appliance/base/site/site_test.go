@@ -213,6 +213,25 @@ func TestRestore(t *testing.T) {
 	}
 }
 
+func TestFailedAttemptOfAJobDoesNotFailItsStep(t *testing.T) {
+	st := blank()
+	st.Volumes[db] = catalog.Volume{ID: db, Name: "db", Restoring: &catalog.RestoreState{}}
+
+	c := given{st: st}.site()
+	c.RestoreJobOf = func(_ *catalog.State, v catalog.Volume) *api.BackupJob {
+		if v.Restoring == nil {
+			return nil
+		}
+
+		return &api.BackupJob{State: api.JobWaiting, Retrying: true, Why: "its node does not answer"}
+	}
+
+	got := unusual(c.plan(t.Context(), officeRun(t), Options{}).Steps)
+	if !slices.Contains(got, "volume db: restoring") {
+		t.Errorf("expected that db is still being restored, got %q", got)
+	}
+}
+
 // FuzzParse: whatever the file has, a plan can be made from it.
 func FuzzParse(f *testing.F) {
 	f.Add(Encode(office()))

@@ -26,6 +26,8 @@ const (
 	// find out by itself that its path is dead, which takes 10 s, and then 3 s to log in (see the profiles in package
 	// tune).
 	reconnectWindow = 15 * time.Second
+	// returnWindow is how soon even the slowest host that has waited logs in after its volume is served again.
+	returnWindow = time.Minute
 )
 
 // pauseBounds are the upper limits of the histogram's buckets, in nanoseconds. Some match timeouts of hosts: 8 s is the
@@ -127,7 +129,10 @@ func (v *Volume) ClosedBefore(ago time.Duration) { v.pauses.closed.Store(v.node.
 func (v *Volume) Began(hasWaited bool, lost time.Time) {
 	s := &v.pauses
 	since := max(s.ended.Load(), s.closed.Load(), s.since.Load(), int64(lost.Sub(v.node.began)))
-	if !hasWaited || since == 0 {
+	opened := s.opened.Load()
+	isNewcomer := lost.IsZero() && opened != 0 && v.node.clock()-opened > int64(returnWindow)
+
+	if !hasWaited || since == 0 || isNewcomer {
 		s.opened.Store(0)
 		return
 	}

@@ -106,6 +106,11 @@ func TestPauseNeverBeginsBeforeHostCouldWait(t *testing.T) {
 			time.Sleep(time.Hour)
 			io.Of(vm1).Opened()
 		},
+		"a host that comes long after the take-over": func(io *Volumes) {
+			io.TookOver(time.Now(), vm1)
+			io.Of(vm1).Opened()
+			time.Sleep(143 * time.Second)
+		},
 		"a volume from the trash": func(io *Volumes) {
 			io.Of(vm1).Done(&block.Request{Op: block.Read}, 0)
 			io.Of(vm1).Closed()

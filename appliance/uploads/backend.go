@@ -63,8 +63,9 @@ type Shares interface {
 type Backend struct {
 	cfg Config
 
-	mu      sync.Mutex // guards targets
-	targets map[ids.Volume]*target
+	mu       sync.Mutex // guards the fields below
+	targets  map[ids.Volume]*target
+	uploaded []uploadedFile // the newest last
 }
 
 // target is a volume or a share that receives data.

@@ -149,6 +149,24 @@ func TestFilesInUseAreNeitherRenamedNorDeleted(t *testing.T) {
 	}
 }
 
+func TestFreshUploadIsInUseOnlyAfterAClientHasWrittenIt(t *testing.T) {
+	b := newBrowser(t)
+	ref := b.create("image", time.Minute)
+
+	s, err := b.openShare(t.Context(), "files")
+	b.want(nil, err)
+
+	file, _, err := s.pin("image")
+	b.want(nil, err)
+
+	b.noteUploaded(s, file)
+	b.want(nil, b.rename("image", "renamed", false))
+
+	_, err = b.files.Write(t.Context(), ref, 0, []byte("new"), nfs3.FileSync)
+	b.want(nil, err)
+	b.want(api.ErrConflict, b.rename("renamed", "again", false))
+}
+
 func TestChangesOfUnsuitablePathsAreRefused(t *testing.T) {
 	b := newBrowser(t)
 	for _, path := range []string{"", "/", ".", "vm/..", "../a", ".snapshots", ".snapshots/monday/a", "a\x00",

@@ -191,6 +191,8 @@ func (b *Backend) FinishUpload(ctx context.Context, name string, u api.FinishUpl
 		return s.explain(u.Temporary, err)
 	}
 
+	b.noteUploaded(s, f)
+
 	to.Expected = &nfs.Ref{} // no file
 	_, err = s.Rename(ctx, newCaller(), from, to)
 

@@ -3,10 +3,12 @@ package uploads
 import (
 	"context"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/nfs"
 )
@@ -15,20 +17,43 @@ const (
 	// esxiLockPrefix begins the names of the files that ESXi keeps rewriting beside the files that it has open.
 	esxiLockPrefix = ".lck-"
 	entriesAtOnce  = 4096
+	// maxUploaded is how many finished uploads are remembered.
+	maxUploaded = 1000
 )
+
+// uploadedFile is a file as its upload has left it. While it stays so, its last write was no client's.
+type uploadedFile struct {
+	share ids.Volume
+	ref   nfs.Ref
+	mtime nfs3.Time
+}
+
+func (b *Backend) noteUploaded(s share, f nfs.File) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	b.uploaded = append(b.uploaded, uploadedFile{s.volume.ID, f.Ref, f.Attr.Mtime})
+	b.uploaded = b.uploaded[max(len(b.uploaded)-maxUploaded, 0):]
+}
+
+func (b *Backend) isAsUploaded(s share, f nfs.File) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	return slices.Contains(b.uploaded, uploadedFile{s.volume.ID, f.Ref, f.Attr.Mtime})
+}
 
 // useCheck keeps the disks of running guests from being renamed or deleted. NFS version 3 does not tell which files
 // are open, so it goes by locks and by recent writes.
 type useCheck struct {
 	share
-	isLocked  func(nfs.Ref) bool
+	backend   *Backend
 	usedSince time.Time
 	isForced  bool // only locks count
 }
 
 func (b *Backend) newUseCheck(s share, force bool) useCheck {
-	return useCheck{share: s, usedSince: b.cfg.Shares.Now().Add(-api.InUseFor), isForced: force,
-		isLocked: func(f nfs.Ref) bool { return b.cfg.Shares.IsLocked(s.volume.ID, f) }}
+	return useCheck{share: s, usedSince: b.cfg.Shares.Now().Add(-api.InUseFor), isForced: force, backend: b}
 }
 
 // check returns an error if a file of the directory parent seems to be in use, or any file below it.
@@ -54,10 +79,10 @@ func (u useCheck) checkTree(ctx context.Context, name string, f nfs.File) error 
 		})
 	case f.Attr.Type != nfs3.Regular:
 		return nil
-	case u.isLocked(f.Ref):
+	case u.backend.cfg.Shares.IsLocked(u.volume.ID, f.Ref):
 		return api.Errorf(api.ErrConflict.In("path"), "stop the guest that uses it; pmsapp share locks "+
 			u.volume.Name+" shows the client", "a client has locked %.200q", name)
-	case u.isRecent(f):
+	case u.isRecent(f) && !u.backend.isAsUploaded(u.share, f):
 		return errInUse(name, "it was written in the last minutes")
 	}
 

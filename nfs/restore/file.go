@@ -161,6 +161,8 @@ func (r *restoreRun) restoreFile(ctx context.Context, p destination, old nfs.Fil
 // calls the function create to make the file under a temporary name, renames the file into place, and returns it.
 func (r *restoreRun) replace(ctx context.Context, p destination, old nfs.File, now *nfs.File,
 	create func(destination) (nfs.Ref, error)) (nfs.Ref, error) {
+	wasFree := now == nil
+
 	switch {
 	case now == nil:
 	case now.Attr.Type == nfs3.Directory && !r.Delete:
@@ -181,6 +183,9 @@ func (r *restoreRun) replace(ctx context.Context, p destination, old nfs.File, n
 		n.Files++
 		n.Bytes += int64(old.Attr.Used)
 		r.countAllocated(old.Attr)
+		if wasFree {
+			n.Added++
+		}
 		if now != nil {
 			r.countFreed(now.Attr)
 		}

@@ -82,6 +82,7 @@ type Config struct {
 // Report says what a restore has done, or would do.
 type Report struct {
 	Files   int64 // files and directories that were created or replaced
+	Added   int64 // those of Files that are no directories, and whose names were free
 	Bytes   int64 // the sizes of the restored files, without their holes
 	Set     int64 // those that only got their old attributes
 	Same    int64 // those that had not changed

@@ -8,10 +8,12 @@ import (
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
-// hasChanged tells whether a restore of files has changed anything in the share.
-func hasChanged(report restore.Report) bool { return report.Files+report.Set+report.Deleted > 0 }
+// hasChanged tells whether a restore of files may have changed anything that was in the share.
+func hasChanged(report restore.Report) bool {
+	return report.Files-report.Added+report.Set+report.Deleted > 0
+}
 
-// dropSafetySnapshot deletes the snapshot that was made before a restore, because the restore has changed nothing. It
+// dropSafetySnapshot deletes the snapshot that was made before a restore, because the restore has replaced nothing. It
 // returns whether the snapshot is gone. If the deletion fails, the snapshot stays until somebody deletes it, or a full
 // pool needs its space.
 func (b *Backend) dropSafetySnapshot(ctx context.Context, v catalog.Volume, name string) bool {

@@ -15,6 +15,8 @@ func TestDroppedSafetySnapshot(t *testing.T) {
 	}{
 		{restore.Report{Same: 5, Newer: restore.Names{Count: 1}}, false},
 		{restore.Report{Files: 1}, true},
+		{restore.Report{Files: 1, Added: 1}, false},
+		{restore.Report{Files: 2, Added: 1}, true},
 		{restore.Report{Set: 1}, true},
 		{restore.Report{Deleted: 1}, true},
 	} {

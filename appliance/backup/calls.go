@@ -21,6 +21,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -86,7 +87,9 @@ type Calls struct {
 	images *jobs.Images
 
 	otherDisks otherDisks
-	sites      siteRestores
+	// besidePools has the names of the repositories that are on the disk of a pool.
+	besidePools atomic.Pointer[[]string]
+	sites       siteRestores
 }
 
 // New makes the calls of a node.

@@ -31,33 +31,47 @@ func (c *Calls) checkDirectory(ctx context.Context, r catalog.Repository) (warni
 	if !isDirectory(r.RepositorySettings) {
 		return "", nil
 	}
-	st := c.state()
-	n, _ := st.RepositoryNode(r.RepositorySettings) // withNode has validated the node's name.
-	paths := []string{r.Address, jobs.OwnState, "/"}
-	for _, p := range n.Pools {
-		paths = append(paths, p.Path)
-	}
-	all, err := c.cfg.Jobs.MountsOf(ctx, r.Node, paths)
+
+	mounts, err := c.mountsAround(ctx, r)
 	if err != nil {
 		return "", err
 	}
+
 	if !r.ReadOnly { // A read-only repository may lie inside the cluster. Jobs repeat this check before they write.
 		if err := c.cfg.Jobs.CheckOutside(ctx, r); err != nil {
 			return "", fault.In("address", err)
 		}
 	}
-	if share, ok := ownShareMountedAt(st, c.cfg.Node.VirtualPortals(), all[0]); ok {
+	if share, ok := ownShareMountedAt(c.state(), c.cfg.Node.VirtualPortals(), mounts.dir); ok {
 		return "", api.Errorf(api.ErrInvalid.In("address"), "use another disk, or better another machine",
 			"%s is on the share %s of this cluster: backups there would be lost with it", r.Address, share)
 	}
 
-	warning, err = directoryMounts{all[0], all[1], all[2], all[3:]}.check(r)
-	if err == nil && !r.ReadOnly && isInMemory(all[0]) {
+	warning, err = mounts.check(r)
+	if err == nil && !r.ReadOnly && isInMemory(mounts.dir) {
 		err = api.RefuseHarms(ctx, api.Harm{Kind: api.UnsafePlace, Text: inMemoryText(r)})
 	}
 
 	return warning, err
 }
+
+// mountsAround asks a repository's node for the file systems of the directory, and of what the node itself stores.
+func (c *Calls) mountsAround(ctx context.Context, r catalog.Repository) (directoryMounts, error) {
+	n, _ := c.state().RepositoryNode(r.RepositorySettings) // withNode has validated the node's name.
+	paths := []string{r.Address, jobs.OwnState, "/"}
+	for _, p := range n.Pools {
+		paths = append(paths, p.Path)
+	}
+
+	all, err := c.cfg.Jobs.MountsOf(ctx, r.Node, paths)
+	if err != nil {
+		return directoryMounts{}, err
+	}
+
+	return directoryMounts{all[0], all[1], all[2], all[3:]}, nil
+}
+
+func (g directoryMounts) sharesDir(m address.Mount) bool { return m.FileSystem == g.dir.FileSystem }
 
 func isInMemory(m address.Mount) bool { return m.Type == "tmpfs" || m.Type == "ramfs" }
 
@@ -69,7 +83,6 @@ func inMemoryText(r catalog.Repository) string {
 // removable disk that is an error, because it means that the disk is not mounted. For any other repository it is only a
 // warning, because admins use such directories to try backups out, or to restore from a copied repository.
 func (g directoryMounts) check(r catalog.Repository) (warning string, _ error) {
-	shares := func(m address.Mount) bool { return m.FileSystem == g.dir.FileSystem }
 	var with string
 	switch {
 	case r.ReadOnly && !r.Removable:
@@ -77,11 +90,11 @@ func (g directoryMounts) check(r catalog.Repository) (warning string, _ error) {
 	case g.dir.FileSystem == "":
 		return fmt.Sprintf("Warning: %s cannot tell on which disk %s is. See to it that this is none of its own.",
 			r.Node, r.Address), nil
-	case shares(g.state):
+	case g.sharesDir(g.state):
 		with = "the state"
-	case slices.ContainsFunc(g.pools, shares):
+	case slices.ContainsFunc(g.pools, g.sharesDir):
 		with = "a pool"
-	case shares(g.system):
+	case g.sharesDir(g.system):
 		with = "the system"
 	case isInMemory(g.dir):
 		return "Warning: " + inMemoryText(r) + ".", nil

@@ -31,6 +31,7 @@ export interface AddedRepository {
   advice?: string[]
   as_of?: string
   away?: boolean
+  beside_pool?: boolean
   confirmed: boolean
   deleting?: number
   download_limit?: number
@@ -2229,6 +2230,7 @@ export interface Repository {
   address: string
   as_of?: string
   away?: boolean
+  beside_pool?: boolean
   confirmed: boolean
   deleting?: number
   download_limit?: number

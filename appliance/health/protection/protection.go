@@ -229,7 +229,7 @@ func (f Facts) checkRepository(r api.Repository) (gap, int) {
 	switch {
 	case r.ReadOnly:
 		return gap{"This cluster only reads the repository " + r.Name + ".", "mend-repository", r.Name,
-			"pmsapp repository show " + r.Name}, 7
+			"pmsapp repository show " + r.Name}, 8
 	case !r.Confirmed:
 		return gap{"The recovery sheet of " + r.Name + " is not confirmed.", "confirm-sheet", r.Name,
 			"pmsapp repository confirm " + r.Name}, 6
@@ -248,6 +248,9 @@ func (f Facts) checkRepository(r api.Repository) (gap, int) {
 	case r.LastRun.IsZero():
 		return gap{"The first backup is not complete yet.", "run-schedule", r.Schedules[running],
 			"pmsapp schedule run " + humanize.Arguments("", r.Schedules[running])}, 1
+	case r.BesidePool:
+		return gap{"The repository " + r.Name + " is on the disk of a pool, and would be lost with it.",
+			"add-repository", "", "pmsapp repository add NAME ADDRESS"}, 7 // Any other writable one is a better start.
 	}
 	return gap{}, 0
 }

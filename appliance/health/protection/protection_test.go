@@ -63,6 +63,7 @@ func TestChecklist(t *testing.T) {
 		{"5/6 change-schedule nightly", func(f *Facts) { f.Backups.Unprotected = []string{"vm1"} }},
 		{"5/6 add-repository", func(f *Facts) { f.Backups = nil }},
 		{"5/6 mend-repository former", func(f *Facts) { nas(f).ReadOnly = true }},
+		{"5/6 add-repository", func(f *Facts) { nas(f).BesidePool = true }},
 		{"5/6 confirm-sheet nas", func(f *Facts) { nas(f).Confirmed = false }},
 		{"5/6 confirm-sheet usb", func(f *Facts) { // the working repository gets only other volumes
 			f.State.Schedules[ids.ID{3}] = catalog.Schedule{Name: "few", Volumes: []string{"db*"}, BackupTo: ids.ID{8}}

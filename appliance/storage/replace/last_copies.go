@@ -131,7 +131,12 @@ func (g decommission) waitOrRefuse(now health.Facts, refusal error) (api.Emptyin
 		return api.Emptying{}, refusal
 	}
 
-	return api.Emptying{Left: len(volumesWhere(st, g.hasReplicaOf)), Obstacles: []string{refusal.Error()}}, nil
+	obstacle := refusal.Error()
+	if !awaitsNode { // Nothing is lost for good, so nobody is advised to give anything up.
+		obstacle = "it waits until a copy of " + lastcopy.List(g.losses.outOfReach()) + " is in reach again"
+	}
+
+	return api.Emptying{Left: len(volumesWhere(st, g.hasReplicaOf)), Obstacles: []string{obstacle}}, nil
 }
 
 func lacksConsent(err error) bool {

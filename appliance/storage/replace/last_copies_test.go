@@ -247,6 +247,10 @@ func TestRemovalWaitsWhileTheOtherCopyIsAway(t *testing.T) {
 		if err != nil || out.Done || !strings.Contains(strings.Join(out.Obstacles, ""), "the deleted volume old") {
 			t.Errorf("expected an obstacle that names the volume, got %+v, %v", out, err)
 		}
+
+		if strings.Contains(strings.Join(out.Obstacles, ""), "--accept-loss") {
+			t.Errorf("expected no advice to give up what another node has, got %q", out.Obstacles)
+		}
 	})
 }
 

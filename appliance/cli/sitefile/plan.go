@@ -295,6 +295,13 @@ func (p *planner) refusalOf(o, top object) *api.Error {
 		return api.Errorf(api.ErrRole, "ask an admin", "your role may not read or change %s", o.path[0])
 	}
 
+	if o.path[0] == "nodes" && p.site.Cluster != "" {
+		if _, isMember := p.present[o.path[:2].id()]; !isMember {
+			return api.Errorf(api.ErrNotFound, "remove it from the file, or let it join first",
+				"the cluster has no node %s", o.path[1])
+		}
+	}
+
 	if o.path[0] != "volumes" && o.path[0] != "shares" {
 		return nil
 	}

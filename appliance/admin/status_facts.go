@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
 	"github.com/pmsapp/pmsapp/internal/poolspace"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 )
@@ -53,6 +55,7 @@ func (b *Backend) Facts(ctx context.Context) health.Facts {
 		work.Go(func() { f.HostPaths, f.WithoutPath = b.gatherHostPaths(ctx, st) })
 		reported = b.reports.get(st, func() nodeReports { return b.queryNodes(ctx) })
 		work.Wait()
+		f.HostsSeen = b.noteHostsSeen(f.Now, f.HostPaths)
 		f.RemovalObstacles, f.DrainProgress = b.Storage.HeldUp(st), b.Storage.DrainProgress(st)
 		f.HomeFaults = b.Homes.Faults()
 		for _, add := range b.Hooks.LeaderFacts {
@@ -109,6 +112,24 @@ func (b *Backend) FreshFacts(ctx context.Context) health.Facts {
 		f.Work.Titles = append(f.Work.Titles, "snapshot of a schedule")
 	}
 	return f
+}
+
+// noteHostsSeen records that the hosts of these paths have sessions now, and returns the times of the last hour. Of two
+// concurrent calls one may be lost, and the next call makes up for it.
+func (b *Backend) noteHostsSeen(now time.Time, paths []whatif.Path) map[string]time.Time {
+	seen := map[string]time.Time{}
+	if former := b.hostsSeen.Load(); former != nil {
+		maps.Copy(seen, *former)
+		maps.DeleteFunc(seen, func(_ string, at time.Time) bool { return now.Sub(at) > time.Hour })
+	}
+
+	for _, p := range paths {
+		seen[p.Host] = now
+	}
+
+	b.hostsSeen.Store(&seen)
+
+	return seen
 }
 
 // interruptibleWork returns the tasks that a hand-over would interrupt. It omits a task that failed to use a repository

@@ -97,7 +97,8 @@ func (t *restartLock) restart(ctx context.Context, timeout time.Duration) error 
 	}
 	// After an error the restart may still be under way, so the lock is not released, but left to expire.
 	if err := t.node.restart(ctx); err != nil {
-		return fmt.Errorf("restarting the node: %w", err)
+		return fmt.Errorf("restarting the node: %w; the restart may still be under way, so drills and maintenance "+
+			"are refused for up to %.0f minutes", err, turnLasts.Minutes())
 	}
 	defer t.release(ctx)
 	err := t.await(ctx, comeBackTimeout, func(ctx context.Context) (string, bool) {

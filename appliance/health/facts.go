@@ -52,6 +52,8 @@ type Facts struct {
 	WithoutPath []HostsWithoutPath
 	// HostPaths says how each host reaches the volumes that it uses, sorted by host. Only the leader fills it.
 	HostPaths []whatif.Path
+	// HostsSeen says when this leader has last found each host in HostPaths.
+	HostsSeen map[string]time.Time
 
 	// OnOtherDisks names the repositories in whose place another disk is mounted. Only the leader fills it.
 	OnOtherDisks []string

@@ -53,6 +53,22 @@ func TestHostThatItsSecretKeepsOutHasAWarning(t *testing.T) {
 	}
 }
 
+func TestHostThatHasLoggedInSinceItsRefusalHasNoWarning(t *testing.T) {
+	for lastSeen, want := range map[time.Duration]bool{2 * time.Minute: true, time.Second: false} {
+		s := newSite()
+		s.State.Hosts = map[string]catalog.Host{"esx1": {Name: "esx1", IQNs: []string{"iqn.esx1"}, CHAPUser: "esx1"}}
+
+		args := event.Args{Case: event.WrongSecret, Name: "iqn.esx1", Address: "192.0.2.7"}
+		s.State.Events = []catalog.Event{{Kind: string(event.LoginRefused), Time: s.Now.Add(-time.Minute),
+			Args: args.Encode()}}
+		s.HostsSeen = map[string]time.Time{"esx1": s.Now.Add(-lastSeen)}
+
+		if got := outdatedSecrets(s.facts()); (len(got) > 0) != want {
+			t.Errorf("seen %v ago: expected a warning: %t; got %v", lastSeen, want, got)
+		}
+	}
+}
+
 func TestStuckResyncKnowsThatTheDiskIsBeingReplaced(t *testing.T) {
 	s := newSite()
 	v := s.volume("vm1", InSync)

@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
@@ -32,7 +33,8 @@ func (f Facts) restartInProgress() []Obstacle {
 	for _, a := range f.State.APITokens {
 		if a.IsRestartTurn(f.Now) {
 			return []Obstacle{{Kind: Restarting, Text: "a node is being restarted",
-				Todo: "wait until it is back; if that was given up, run pmsapp token remove " + a.Name}}
+				Todo: fmt.Sprintf("wait until it is back; if that was given up, its lock ends by itself in %v, or at "+
+					"once with pmsapp token remove %s", a.Expires.Sub(f.Now).Round(time.Second), a.Name)}}
 		}
 	}
 	return nil

@@ -38,7 +38,7 @@ func outdatedSecrets(f Facts) []warning.Warning {
 	return singleWarning(warning.HostSecret.About(warning.Cluster(), args))
 }
 
-// hostsKeptOut names the hosts that have no session, and whose secret was refused a short time ago.
+// hostsKeptOut names the hosts whose secret was refused a short time ago, and that have had no session since.
 func (f Facts) hostsKeptOut() (hosts []string) {
 	if !f.Leading { // It does not know the sessions.
 		return nil
@@ -57,7 +57,8 @@ func (f Facts) hostsKeptOut() (hosts []string) {
 		from, _ := netip.ParseAddr(args.Address) // The node has written it.
 		host := f.hostWithSecret(strings.ToLower(args.Name), from)
 
-		if host != "" && !slices.ContainsFunc(f.HostPaths, func(p whatif.Path) bool { return p.Host == host }) {
+		hasSession := slices.ContainsFunc(f.HostPaths, func(p whatif.Path) bool { return p.Host == host })
+		if host != "" && !hasSession && !f.HostsSeen[host].After(e.Time) {
 			hosts = append(hosts, host)
 		}
 	}

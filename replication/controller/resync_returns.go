@@ -16,7 +16,8 @@ import (
 // (DESIGN.md, "Replicas that have missed nothing").
 
 const (
-	// maxRunningResyncs limits how many volumes lose an eligible replica if their source dies during a node's return.
+	// maxRunningResyncs is how many resyncs may run at once. A replica is not eligible during its resync, so this also
+	// limits how many volumes stop if the source dies.
 	maxRunningResyncs = 32
 	// returnBatchWait is how long a batch waits for the commands of the other returns.
 	returnBatchWait = 250 * time.Millisecond

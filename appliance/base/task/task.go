@@ -66,8 +66,8 @@ func OfScan(handled, rest int64) Progress {
 	return Progress{Done: handled, Total: handled + rest, Seconds: -1}
 }
 
-// Within lowers a Total that includes holes to the bytes of data that the volume has. That figure is up to a minute
-// old, and work goes by whole chunks. So some work is always left, and a figure that is far too low is ignored.
+// Within returns a progress whose Total is the volume's data instead of its size. The figure for the data is up to a
+// minute old, so the new Total stays a little above Done, and a figure below half of Done is ignored.
 func (p Progress) Within(data int64) Progress {
 	total := max(data, p.Done+p.Done/20+1)
 	if data == 0 || p.Done > 2*data || total >= p.Total {

@@ -3,7 +3,7 @@
 // what is safe.
 import { h } from './dom.js'
 import { get, path } from './api.js'
-import { want } from './store.js'
+import { forget, want } from './store.js'
 import { shell } from './format.js'
 import { notice } from './form.js'
 import { note, shortList } from './guide.js'
@@ -24,6 +24,12 @@ const planPath = (node, scope) => `${path('nodes', node, 'evacuation')}?${new UR
  * @type {(node: string, scope?: Scope) => Plan}
  */
 export const planOf = (node, scope = {}) => want(planPath(node, scope)) ?? {}
+
+/**
+ * forgetPlan ends the requests of planOf, because the node or the pool is gone.
+ * @type {(node: string, scope?: Scope) => void}
+ */
+export const forgetPlan = (node, scope = {}) => forget(planPath(node, scope))
 
 /**
  * fetchPlan returns the plan for a dialog.

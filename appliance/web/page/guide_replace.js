@@ -12,7 +12,7 @@ import { joinTokenForm, pickNode } from './guide_nodes.js'
 import { rejoinOffer } from './pool_join.js'
 import { poolFault } from './status_colors.js'
 import { asTitle, poolOf } from './pool_titles.js'
-import { adminTokenChoice, consentTo, planBlock, planOf } from './evacuation_plan.js'
+import { adminTokenChoice, consentTo, forgetPlan, planBlock, planOf } from './evacuation_plan.js'
 
 /** @import { Emptying } from '../api_types.js' */
 /** @import { Choices, Forms, Status, Values } from './guide.js' */
@@ -56,7 +56,10 @@ function orderForm(plan, f) {
 /** @type {(s: Status, chosen: Choices) => any} */
 function replaceDiskForm(s, { node = '', id }) {
   const pools = s.nodes.find(n => n.name === node)?.pools ?? [], old = pools.find(p => p.id === id)
-  if (!old) return ''
+  if (!old) {
+    forgetPlan(node, { pool: id })
+    return ''
+  }
 
   const others = pools.filter(p => p !== old), plan = planOf(node, { pool: id })
   const disk = diskPicker(node, 'by', others.filter(p => p.state === 'ok' && !p.draining))

@@ -161,7 +161,7 @@ func TestEachChangeOfAccessHasItsHarms(t *testing.T) {
 		was, is := office().state(), after.state()
 		ofWholeSite := Of(was, is, usage(""))
 
-		// States of the catalog share what a command has not changed, and then only the rest is compared.
+		// A real command reuses the maps that it does not change, and the comparison skips those. So do the same here.
 		shareIfEqual(was.Hosts, &is.Hosts)
 		shareIfEqual(was.AddressGroups, &is.AddressGroups)
 		shareIfEqual(was.Volumes, &is.Volumes)

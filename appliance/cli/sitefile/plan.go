@@ -245,6 +245,15 @@ func (p *planner) plan(o, top object) {
 	differing, uncompared := p.differences(o, secrets, present, exists)
 	before := len(p.Steps)
 
+	if len(differing) > 0 && p.isOfUnknownNode(o) {
+		step.Result = Refused
+		step.Error = api.Errorf(api.ErrNotFound, "remove it from the file, or let it join first",
+			"the cluster has no node %s", o.path[1])
+		p.Steps = append(p.Steps, step)
+
+		return
+	}
+
 	add := func(result Result, c call) {
 		isSet := func(k key) bool { return slices.Contains(c.fields, k.field) }
 		if result == Created || slices.ContainsFunc(differing, isSet) {
@@ -289,17 +298,20 @@ func (p *planner) plan(o, top object) {
 	}
 }
 
+func (p *planner) isOfUnknownNode(o object) bool {
+	if o.path[0] != "nodes" || p.site.Cluster == "" { // Without its id, the cluster has not named its nodes.
+		return false
+	}
+
+	_, isKnown := p.present[o.path[:2].id()]
+
+	return !isKnown
+}
+
 // refusalOf returns why no step may be planned for an object, or nil.
 func (p *planner) refusalOf(o, top object) *api.Error {
 	if slices.Contains(p.site.Withheld, o.path[0]) {
 		return api.Errorf(api.ErrRole, "ask an admin", "your role may not read or change %s", o.path[0])
-	}
-
-	if o.path[0] == "nodes" && p.site.Cluster != "" {
-		if _, isMember := p.present[o.path[:2].id()]; !isMember {
-			return api.Errorf(api.ErrNotFound, "remove it from the file, or let it join first",
-				"the cluster has no node %s", o.path[1])
-		}
 	}
 
 	if o.path[0] != "volumes" && o.path[0] != "shares" {

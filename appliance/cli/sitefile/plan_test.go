@@ -57,13 +57,15 @@ func TestStepsOfANodeThatIsGoneAreRefused(t *testing.T) {
 	site := describe(mustRead(t, "nodes: {node1: {room: a}}"))
 	site.Cluster = "this one"
 
-	plan, err := mustRead(t, "nodes: {node1: {room: b}, node2: {room: b, ups: {name: ups@host}}}").Compare(site, nil)
+	file := "nodes: {node1: {room: b}, node2: {room: b, ups: {name: ups@host}}, node3: {room: none}}"
+
+	plan, err := mustRead(t, file).Compare(site, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	if plan.Count(Changed) != 1 || plan.Count(Refused) != 2 {
-		t.Errorf("expected a change of node1, and two refusals for node2, got %+v", plan)
+		t.Errorf("expected a change of node1, and refusals only for node2, got %+v", plan)
 	}
 }
 

@@ -245,7 +245,7 @@ func (c *Cluster) listen() error {
 			conn.Close()
 			return
 		}
-		c.stable.put(leaderConn{c.guardVersion(conn), c, from})
+		c.stable.put(acceptedRaftConn{c.guardVersion(conn), c, from})
 	}
 	c.mux.streams[streamLineage] = c.serveLineageExchange
 	c.mux.streams[streamGossip] = func(conn net.Conn, _ ids.Node) { c.gossip.wire.enqueueStream(conn) }

@@ -23,6 +23,8 @@ type site struct {
 	listenPacket func(address string) (net.PacketConn, error)
 
 	diskWrote func() time.Time // as in Config, for all machines
+	heartbeat time.Duration    // the heartbeat and election timeout of all machines; 0: 300 ms
+	lease     time.Duration    // 0: 200 ms
 }
 
 // inSite runs a test of whole nodes in virtual time, in parallel with other such tests. The nodes have real files, but

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -82,15 +83,15 @@ func (m *machine) open() error {
 	}
 
 	log := slog.New(slog.NewTextHandler(testLog{m}, nil))
-	listed := m.listed
+	listed, heartbeat := m.listed, cmp.Or(m.site.heartbeat, 300*time.Millisecond)
 	c, err := Open(m.t.Context(), Config{Dir: m.dir, Listen: m.addr, Advertise: m.addr, Observer: m, Log: log,
 		ConfiguredPools: func() []catalog.Pool { return listed },
 		Dial:            m.delayed(m.site.dial), Accept: m.site.listen,
 		IsQuery:          func(method string) bool { return method == "query" },
 		DiskWrote:        m.site.diskWrote,
 		Evidence:         m.written,
-		HeartbeatTimeout: 300 * time.Millisecond, ElectionTimeout: 300 * time.Millisecond, LeaseTimeout: 200 *
-			time.Millisecond,
+		HeartbeatTimeout: heartbeat, ElectionTimeout: heartbeat,
+		LeaseTimeout: cmp.Or(m.site.lease, 200*time.Millisecond),
 		DescribeNode: func() catalog.Node {
 			n := catalog.Node{Name: m.name, Release: "test"}
 			if !m.pool.IsZero() {

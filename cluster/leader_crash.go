@@ -23,29 +23,29 @@ type hangup struct {
 	at     time.Time
 }
 
-// leaderConn is a connection of Raft that another node has made. Raft closes it as soon as a read fails.
-type leaderConn struct {
+// acceptedRaftConn reports its end if it is from the leader. Raft closes it as soon as a read fails.
+type acceptedRaftConn struct {
 	net.Conn
 	cluster *Cluster
 	from    ids.Node
 }
 
-func (l leaderConn) Close() error {
-	if l.from == l.cluster.Leader() {
+func (a acceptedRaftConn) Close() error {
+	if a.from == a.cluster.Leader() {
 		select {
-		case l.cluster.hangups <- hangup{l.from, time.Now()}:
+		case a.cluster.hangups <- hangup{a.from, time.Now()}:
 		default:
 		}
 	}
 
-	return l.Conn.Close()
+	return a.Conn.Close()
 }
 
 // watchLeaderCrashes begins an early election whenever the leader seems to have crashed.
 func (c *Cluster) watchLeaderCrashes() {
 	lease := c.cfg.LeaseTimeout
 
-	for {
+	for lease < c.cfg.HeartbeatTimeout { // Otherwise Raft's own check comes as soon.
 		var last hangup
 		select {
 		case <-c.ctx.Done():
@@ -85,7 +85,7 @@ func (c *Cluster) isRefusedBy(leader ids.Node) bool {
 // The first candidate waits only until the others have forgotten it, too. Witnesses come last.
 func (c *Cluster) candidateDelay(crashed ids.Node) time.Duration {
 	nodes := c.State().Nodes
-	lateness := func(id ids.Node) int {
+	witnessRank := func(id ids.Node) int {
 		if nodes[id].Witness {
 			return 1
 		}
@@ -95,7 +95,7 @@ func (c *Cluster) candidateDelay(crashed ids.Node) time.Duration {
 
 	self, delay := c.Self(), c.cfg.LeaseTimeout/10
 	for id, votes := range c.Voters() {
-		isEarlier := cmp.Or(cmp.Compare(lateness(id), lateness(self)), slices.Compare(id[:], self[:])) < 0
+		isEarlier := cmp.Or(cmp.Compare(witnessRank(id), witnessRank(self)), slices.Compare(id[:], self[:])) < 0
 		if votes && id != crashed && isEarlier {
 			delay += c.cfg.LeaseTimeout / 2
 		}

@@ -130,3 +130,21 @@ func TestOneRejectedNodeDeposesNobody(t *testing.T) {
 		}
 	})
 }
+
+func TestIdleLeaderKeepsItsLeaseWithAnyHeartbeatTimeout(t *testing.T) {
+	for _, heartbeat := range []time.Duration{500 * time.Millisecond, 2 * time.Second} {
+		t.Run(heartbeat.String(), func(t *testing.T) {
+			inSite(t, func(t *testing.T, s *site) {
+				s.heartbeat, s.lease = heartbeat, 300*time.Millisecond
+				lead := leads(t, s.form(t, 3))
+				term := lead.c.raft.CurrentTerm()
+
+				time.Sleep(20 * time.Second) // virtual time
+
+				if !lead.c.IsLeader() || lead.c.raft.CurrentTerm() != term {
+					t.Errorf("the term is %d, want the leader to stay in term %d", lead.c.raft.CurrentTerm(), term)
+				}
+			})
+		})
+	}
+}

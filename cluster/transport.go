@@ -34,6 +34,8 @@ type watchedTransport struct {
 	*raft.NetworkTransport
 	timeout time.Duration
 	paces   *linkPacers
+	// harmlessSilence is how long a follower may have been silent, so that the next append still keeps the lease.
+	harmlessSilence time.Duration
 	// shouldRetry tells whether to repeat an append; see transport_retry.go.
 	shouldRetry func(id raft.ServerID, addr raft.ServerAddress, term uint64) bool
 	// awaitDurable returns when this node's log is on its disk up to an index.

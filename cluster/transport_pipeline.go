@@ -96,10 +96,11 @@ func (w *watchedPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *r
 }
 
 // isRepetition tells whether a request would tell the follower nothing. Raft makes one after each CommitTimeout. It is
-// still sent to a follower that has missed a heartbeat, so that a dead connection is replaced before it is needed.
+// still sent to a follower that has been silent for a while: its response may have to keep the lease, and a dead
+// connection is replaced before it is needed.
 func (w *watchedPipeline) isRepetition(args *raft.AppendEntriesRequest) bool {
 	return len(args.Entries) == 0 && args.LeaderCommitIndex == w.commitIndex &&
-		time.Since(w.sent) < idleAppendInterval && w.t.silentFor(w.id) < w.t.timeout/4
+		time.Since(w.sent) < idleAppendInterval && w.t.silentFor(w.id) < w.t.harmlessSilence
 }
 
 func (w *watchedPipeline) Consumer() <-chan raft.AppendFuture { return w.out }

@@ -39,7 +39,7 @@ type leadership struct {
 	// isLoopDue makes the method run do at its next tick what it does when it is woken. Changes of single replicas set
 	// it, because there may be some for each volume.
 	isLoopDue atomic.Bool
-	due       chan struct{} // signals that isLoopDue was set; buffers one signal
+	needsTick chan struct{} // signals that isLoopDue was set; buffers one signal
 
 	exportMu sync.Mutex     // held while the targets are updated to the newest state of the catalog; guards exported
 	exported *catalog.State // the newest state that the targets are known to agree with; nil: there is none
@@ -63,7 +63,7 @@ func newLeadership(n *node) *leadership {
 	atFloor := make(chan struct{})
 
 	return &leadership{node: n, atFloor: atFloor, reachFloor: sync.OnceFunc(func() { close(atFloor) }),
-		wake: make(chan struct{}, 1), due: make(chan struct{}, 1),
+		wake: make(chan struct{}, 1), needsTick: make(chan struct{}, 1),
 		ready: make(chan struct{}), stopped: make(chan struct{}),
 		mirrors: map[ids.Volume]controller.Mirror{}, openSnapshots: map[ids.Volume]servedSnapshot{},
 		rollingBack: map[ids.Volume]bool{}, delegated: map[ids.Volume]bool{}, asShare: map[ids.Volume]bool{}}
@@ -104,7 +104,7 @@ func (l *leadership) wakeLoopSoon() {
 	}
 
 	select {
-	case l.due <- struct{}{}:
+	case l.needsTick <- struct{}{}:
 	default:
 	}
 }
@@ -347,8 +347,8 @@ func (l *leadership) isClosing() bool {
 
 // The method run checks the state at these intervals, in case a change was not announced.
 const (
-	leaderTick   = 200 * time.Millisecond
-	followerTick = 2 * time.Second
+	leaderTick = 200 * time.Millisecond // on the leader, and after wakeLoopSoon
+	idlePause  = 2 * time.Second        // otherwise
 )
 
 // run keeps the virtual address on the leader. It takes the address only when this node either serves or holds (queues)
@@ -385,9 +385,9 @@ func (l *leadership) run(ctx context.Context) {
 			l.coldStart.close()
 			return
 		case <-l.wake:
-		case <-l.due:
+		case <-l.needsTick:
 			continue
-		case <-time.After(followerTick):
+		case <-time.After(idlePause):
 			continue
 		case <-ticks:
 			if !l.isLoopDue.Swap(false) {

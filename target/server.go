@@ -154,9 +154,9 @@ func (s *Server) startConn(c net.Conn) {
 		}
 		return
 	}
-	if len(s.conns) == 0 && len(s.accepted) == 0 { // Nobody sends without mu, so there is room.
-		s.clock.Store(int64(time.Since(s.begin)))
-		s.accepted <- struct{}{}
+	if len(s.conns) == 0 && len(s.accepted) == 0 {
+		s.clock.Store(int64(time.Since(s.begin))) // It has stood still while the watchdog slept.
+		s.accepted <- struct{}{}                  // Nobody sends without mu, so there is room.
 	}
 
 	s.conns[c] = &acceptedConn{from: from, since: time.Now()}

@@ -3,18 +3,46 @@ package backup
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// ownDisksLoop returns the loop that finds the repositories on the disks of pools. These protect against little.
-func (c *Calls) ownDisksLoop() base.Loop {
+// Looking at a directory starts a process, and may wake a disk. So it is repeated only rarely, unless it has changed.
+const (
+	besidePoolEvery   = 5 * time.Second
+	besidePoolRecheck = time.Hour
+)
+
+// repositoryPlace has what decides whether a repository is beside a pool.
+type repositoryPlace struct {
+	name, node, address string
+	pools               int
+}
+
+// besidePoolLoop returns the loop that finds the repositories on the disks of pools. These protect against little.
+func (c *Calls) besidePoolLoop() base.Loop {
+	var checked map[repositoryPlace]time.Time
+
 	step := func(ctx context.Context) error {
+		st, former := c.state(), checked
+		checked = map[repositoryPlace]time.Time{}
+
 		var names []string
-		for _, r := range c.state().Repositories {
-			if c.isBesidePool(ctx, r) {
+		for _, r := range st.Repositories {
+			n, _ := st.RepositoryNode(r.RepositorySettings)
+			place := repositoryPlace{r.Name, r.Node, r.Address, len(n.Pools)}
+
+			isBeside := c.wasBesidePool(r.Name)
+			checked[place] = former[place]
+
+			if time.Since(former[place]) > besidePoolRecheck {
+				isBeside, checked[place] = c.isBesidePool(ctx, r), time.Now()
+			}
+
+			if isBeside {
 				names = append(names, r.Name)
 			}
 		}
@@ -24,8 +52,8 @@ func (c *Calls) ownDisksLoop() base.Loop {
 		return nil
 	}
 
-	return base.Loop{Name: "backups-beside-pools", Every: otherDisksEvery, While: base.Leading(c.cfg.Cluster),
-		Step: step}
+	return base.Loop{Name: "backups-beside-pools", Every: besidePoolEvery, Step: step,
+		While: func() bool { return base.Leads(c.cfg.Cluster) && len(c.state().Repositories) > 0 }}
 }
 
 // isBesidePool tells whether a repository is on the file system of a pool of its node. If the node does not answer, the

@@ -27,7 +27,7 @@ const (
 type otherDisks = atomic.Pointer[[]string]
 
 func (c *Calls) registerRepositoryOtherDisks(r *subject.Registry) {
-	r.AddLoops(c.otherDisksLoop(), c.ownDisksLoop())
+	r.AddLoops(c.otherDisksLoop(), c.besidePoolLoop())
 }
 
 // OnOtherDisks names the repositories in whose place another disk is mounted. Only the leader knows them.

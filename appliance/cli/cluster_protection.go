@@ -22,8 +22,8 @@ func (protectionCmd) examples() []example {
 // Help implements kong.HelpProvider.
 func (protectionCmd) Help() string {
 	return "The checklist's item for backups is done when every volume is in a complete backup run, and you have " +
-		"confirmed the recovery sheet of that run's repository. The item for notifications is done when the last " +
-		"message was delivered."
+		"confirmed the recovery sheet of that run's repository, which must not be on a pool's disk. The item for " +
+		"notifications is done when the last message was delivered."
 }
 
 func (cmd protectionCmd) Run(e *env, c *api.Client) error {

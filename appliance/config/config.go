@@ -216,8 +216,8 @@ type ClusterTimeouts struct {
 	Heartbeat time.Duration `toml:"heartbeat_timeout" json:"Heartbeat"`
 	// Election is how long a Raft candidate waits for votes. It is at least heartbeat_timeout, and at most 10 s.
 	Election time.Duration `toml:"election_timeout" json:"Election"`
-	// Lease is how long a leader may be without a quorum before it gives up the leadership (Raft's leader lease). It is
-	// at least 50 ms, and at most heartbeat_timeout.
+	// Lease is how long a leader may be without a quorum before it gives up the leadership (Raft's leader lease), and
+	// how long the others wait after its process has died: 50 ms to heartbeat_timeout.
 	Lease time.Duration `toml:"lease_timeout" json:"Lease"`
 }
 

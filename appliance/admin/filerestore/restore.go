@@ -339,7 +339,7 @@ func (b *Backend) endRestore(ctx context.Context, r *restoreJob, o restoreSource
 		err = o.explain(err)
 	}
 
-	if err == nil && r.out.Before != "" && !hasChanged(report) && !r.isResumed {
+	if err == nil && r.out.Before != "" && !hasReplaced(report) && !r.isResumed {
 		r.safetyDropped = b.dropSafetySnapshot(ctx, o.v, r.out.Before)
 	}
 	if !errors.Is(err, api.ErrNoLeader) || !b.Cluster.State().Volumes[o.v.ID].FileRestore.IsRunning() {

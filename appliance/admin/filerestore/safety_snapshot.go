@@ -8,8 +8,8 @@ import (
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
-// hasChanged tells whether a restore of files may have changed anything that was in the share.
-func hasChanged(report restore.Report) bool {
+// hasReplaced tells whether a restore of files may have changed anything that was in the share.
+func hasReplaced(report restore.Report) bool {
 	return report.Files-report.Added+report.Set+report.Deleted > 0
 }
 

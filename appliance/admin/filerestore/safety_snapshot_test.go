@@ -20,7 +20,7 @@ func TestDroppedSafetySnapshot(t *testing.T) {
 		{restore.Report{Set: 1}, true},
 		{restore.Report{Deleted: 1}, true},
 	} {
-		if got := hasChanged(c.report); got != c.want {
+		if got := hasReplaced(c.report); got != c.want {
 			t.Errorf("%+v: %v", c.report, got)
 		}
 	}

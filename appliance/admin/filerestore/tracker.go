@@ -49,7 +49,7 @@ type restoreJob struct {
 	ready chan struct{}
 	out   api.RollbackResult
 	err   error
-	// safetyDropped says that the snapshot Before was deleted again, because the restore has changed nothing. It is set
+	// safetyDropped says that the snapshot Before was deleted again, because the restore replaced nothing. It is set
 	// before done is closed.
 	safetyDropped bool
 }

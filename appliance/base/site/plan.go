@@ -225,7 +225,10 @@ func (p *planner) planVolume(v Volume, b *api.Backup) {
 	case exists && !filling:
 		s = p.addStep(kind, v.Name, api.StepDone, "", nil)
 	case filling && job.State != api.JobFailed && (!job.Retrying || !p.Retry || b == nil || wasTried):
-		s = p.addStep(kind, v.Name, api.StepRestoring, "", nil) // After a failed attempt, the job makes another.
+		s = p.addStep(kind, v.Name, api.StepRestoring, "", nil)
+		if job.Retrying { // The job makes another attempt by itself.
+			s.Why = job.Why
+		}
 		s.Job = job.ID
 	case filling && (!p.Retry || b == nil || wasTried):
 		s = p.addStep(kind, v.Name, api.StepFailed, job.Why, nil)

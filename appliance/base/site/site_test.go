@@ -227,7 +227,7 @@ func TestFailedAttemptOfAJobDoesNotFailItsStep(t *testing.T) {
 	}
 
 	got := unusual(c.plan(t.Context(), officeRun(t), Options{}).Steps)
-	if !slices.Contains(got, "volume db: restoring") {
+	if !slices.Contains(got, "volume db: restoring its node does not answer") {
 		t.Errorf("expected that db is still being restored, got %q", got)
 	}
 }

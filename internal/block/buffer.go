@@ -15,7 +15,7 @@ const (
 	maxClass = 23 // 8 MiB
 )
 
-var classes [maxClass + 1]sync.Pool // of *byte: the first byte of an aligned buffer of 1<<class bytes
+var classes [firstLargeClass]sync.Pool // of *byte: the first byte of an aligned buffer of 1<<class bytes
 
 // Get returns a buffer of n bytes, aligned to Align, with arbitrary contents. Buffers of up to 8 MiB are pooled.
 func Get(n int) []byte {
@@ -26,10 +26,19 @@ func Get(n int) []byte {
 	if c > maxClass {
 		return alloc(n)
 	}
-	if p, ok := classes[c].Get().(*byte); ok {
-		return unsafe.Slice(p, 1<<c)[:n]
+
+	var p *byte
+	if c >= firstLargeClass {
+		p = largeClasses[c].get()
+	} else {
+		p, _ = classes[c].Get().(*byte)
 	}
-	return alloc(1 << c)[:n]
+
+	if p == nil {
+		return alloc(1 << c)[:n]
+	}
+
+	return unsafe.Slice(p, 1<<c)[:n]
 }
 
 // Put recycles a buffer that Get or GetForTransfer has returned. No part of it may be used afterwards. A buffer whose
@@ -39,7 +48,12 @@ func Put(b []byte) {
 	if n == 0 || n&(n-1) != 0 || !Aligned(b) || transferArena().put(b) {
 		return
 	}
-	if c := bits.Len(uint(n)) - 1; c >= minClass && c <= maxClass {
+
+	switch c := bits.Len(uint(n)) - 1; {
+	case c < minClass || c > maxClass:
+	case c >= firstLargeClass:
+		largeClasses[c].put(unsafe.SliceData(b))
+	default:
 		classes[c].Put(unsafe.SliceData(b))
 	}
 }

@@ -65,8 +65,8 @@ func TestAttackLeadsOnEachPageAndItsGuideUndoesIt(t *testing.T) {
 	b.logIn(c, 0)
 	b.attackUntilFull(c)
 
-	b.until("the attack in the headline", `document.querySelector('.verdict.bad h1').innerText.includes('ransomware')`)
-	b.sees("a rollback frees space", "1 of 1 volume available")
+	b.until("the attack in the headline", `document.querySelector('.verdict.bad').innerText.includes('Ransomware')`)
+	b.sees("Hosts can write nothing new to erp", "a rollback frees space", "1 of 1 volume available")
 	b.look("attack in the overview")
 
 	b.press("Nodes and pools")

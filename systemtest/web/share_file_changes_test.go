@@ -47,7 +47,7 @@ func (o office) changesFiles() {
 	o.chooses("debian.iso", "Rename…")
 	o.types("New name", "linux")
 	o.press("Rename")
-	o.sees("No file is overwritten")
+	o.sees("already. Type another name here.")
 	o.types("New name", odd)
 	o.confirmsUnused("Rename")
 	o.sees(odd)

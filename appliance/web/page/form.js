@@ -116,10 +116,12 @@ export function form(f) {
     } catch (err) {
       reopen(e.closest('dialog'))
       const more = await f.more?.(err, values) ?? ''
-      const input = inputs[fields.find(x => (x.sentAs ?? x.name) === err.field && shows(x, values))?.name]
+      const field = fields.find(x => (x.sentAs ?? x.name) === err.field && shows(x, values))
+      const input = inputs[field?.name]
       if (input?.wrong) {
         // The node's hint for a taken name is about commands and their options.
-        tell(input, asSentences(err.message, err.reason === 'name-taken' ? 'Type another name here.' : err.hint, more))
+        const isRetyped = err.reason === 'name-taken' && field.type !== 'file'
+        tell(input, asSentences(err.message, isRetyped ? 'Type another name here.' : err.hint, more))
         input.focus()
         said.replaceChildren()
       } else {

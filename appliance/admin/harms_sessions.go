@@ -27,18 +27,21 @@ func (b *Backend) harmsOfEndedSessions(ctx context.Context, before, after *catal
 // disconnects returns a step for each session that a change ends. Only a host's secret can change while its sessions
 // go on, so hosts without one need no step, and no node is asked about them.
 func disconnects(before, after *catalog.State, virtualInFile string) (steps []whatif.Step) {
-	for _, was := range before.Volumes {
-		server := before.NodeName(before.ServerOf(was))
-		moves := movesToPreferred(before, after, was, virtualInFile)
+	for id := range before.Volumes {
+		for _, use := range hostUses(before, after, id) {
+			if before.Hosts[use.host].CHAPUser == "" {
+				continue
+			}
 
-		for _, use := range hostUses(before, after, was.ID) {
+			was := before.Volumes[id]
+			server := before.NodeName(before.ServerOf(was))
+
 			switch {
-			case before.Hosts[use.host].CHAPUser == "":
 			case use.isLockedOut && use.isMapped:
 				steps = append(steps, whatif.Disconnect(server, use.host, mappedTo(after, use.host)...))
 			case use.isLockedOut:
 				steps = append(steps, whatif.Disconnect(server, use.host, was.Name))
-			case moves:
+			case movesToPreferred(before, after, was, virtualInFile):
 				steps = append(steps, whatif.Switchover(server, use.host, was.Name))
 			}
 		}

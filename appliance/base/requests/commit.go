@@ -19,9 +19,13 @@ func (p Proposer) Commit(ctx context.Context, request string, commands ...catalo
 	if err := MayLose(ctx, st, st.BackupReductions(catalog.Batch(commands))...); err != nil {
 		return err
 	}
-	if err := st.DryRun(time.Now(), commands...); err != nil {
-		return err
+
+	if !rehearsal.IsOn(ctx) { // Otherwise Propose is itself a dry run.
+		if err := st.DryRun(time.Now(), commands...); err != nil {
+			return err
+		}
 	}
+
 	switch len(commands) {
 	case 0:
 		return p.Propose(ctx, catalog.Command{Request: request, Body: catalog.AddEvents{}})

@@ -199,6 +199,10 @@ func fill(ctx context.Context, sides []*side) error {
 	var all sync.WaitGroup
 	for i, s := range sides {
 		all.Go(func() {
+			if floor, isFloor := s.disk.(undoFloor); isFloor {
+				errs[i] = floor.fill()
+			}
+
 			for _, write := range []bool{true, false} {
 				if c := (load.Case{Write: write, Bytes: 1 << 20, Depth: 8}); s.runs(job{Case: c}) {
 					if _, err := s.disk.Run(ctx, c, 0); err != nil {

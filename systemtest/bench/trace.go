@@ -17,6 +17,15 @@ func trace(ctx context.Context, j job, sides []*side) error {
 		if !*traced || s.trace == nil || !s.runs(j) {
 			continue
 		}
+
+		if j.Fresh != nil {
+			if err := s.renewSnapshot(ctx); err != nil {
+				return err
+			}
+
+			j.Fresh = &s.fresh
+		}
+
 		cmd := exec.CommandContext(ctx, s.trace[0], append(s.trace[1:], "--for", traceFor.String())...)
 		cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 		if err := cmd.Start(); err != nil {

@@ -40,8 +40,10 @@ func startUndoFloor(dir string) (*side, error) {
 	var all undoFloor
 
 	for i := range 2 {
-		data, dataErr := createFilled(filepath.Join(dir, fmt.Sprint("floor-data", i)), *size+recordSize)
-		log, logErr := createFilled(filepath.Join(dir, fmt.Sprint("floor-log", i)), floorLogSize+recordSize)
+		const flags = os.O_CREATE | os.O_RDWR | unix.O_DIRECT
+
+		data, dataErr := os.OpenFile(filepath.Join(dir, fmt.Sprint("floor-data", i)), flags, 0o600)
+		log, logErr := os.OpenFile(filepath.Join(dir, fmt.Sprint("floor-log", i)), flags, 0o600)
 		kernel, err := aio.New(maxFloorIOs)
 		if err := errors.Join(dataErr, logErr, err); err != nil {
 			return nil, err
@@ -53,12 +55,16 @@ func startUndoFloor(dir string) (*side, error) {
 	return &side{name: "the floor", disk: all, isUndoFloor: true}, nil
 }
 
-func createFilled(name string, size int64) (*os.File, error) {
-	f, err := os.OpenFile(name, os.O_CREATE|os.O_RDWR|unix.O_DIRECT, 0o600)
-	if err != nil {
-		return nil, err
+// fill writes all blocks of the files.
+func (all undoFloor) fill() (err error) {
+	for _, r := range all {
+		err = errors.Join(err, fillFile(r.data, *size+recordSize), fillFile(r.log, floorLogSize+recordSize))
 	}
 
+	return err
+}
+
+func fillFile(f *os.File, size int64) (err error) {
 	b := randomBytes(1 << 20)
 	defer block.Put(b)
 
@@ -66,7 +72,7 @@ func createFilled(name string, size int64) (*os.File, error) {
 		_, err = f.WriteAt(b, off)
 	}
 
-	return f, errors.Join(err, f.Sync())
+	return errors.Join(err, f.Sync())
 }
 
 func randomBytes(n int) []byte {

@@ -6,7 +6,7 @@ import "github.com/pmsapp/pmsapp/replication/undo"
 const scatterStep = 1_000_003
 
 // FreshPlaces gives each write a chunk of the undo log that no earlier one has had, so that all are first overwrites.
-// The zero value begins anew, as after a snapshot.
+// In the zero value all chunks are fresh, as after a snapshot.
 type FreshPlaces struct{ used int64 } // in bytes
 
 // Next returns the offset for a write of a case, or false if the disk has no fresh place left.

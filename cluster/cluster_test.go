@@ -83,7 +83,11 @@ func (m *machine) open() error {
 	}
 
 	log := slog.New(slog.NewTextHandler(testLog{m}, nil))
-	listed, heartbeat := m.listed, cmp.Or(m.site.heartbeat, 300*time.Millisecond)
+	listed := m.listed
+
+	timeouts := Config{HeartbeatTimeout: 300 * time.Millisecond, LeaseTimeout: 200 * time.Millisecond}
+	heartbeat := cmp.Or(m.site.heartbeat, timeouts.HeartbeatTimeout)
+
 	c, err := Open(m.t.Context(), Config{Dir: m.dir, Listen: m.addr, Advertise: m.addr, Observer: m, Log: log,
 		ConfiguredPools: func() []catalog.Pool { return listed },
 		Dial:            m.delayed(m.site.dial), Accept: m.site.listen,
@@ -91,7 +95,7 @@ func (m *machine) open() error {
 		DiskWrote:        m.site.diskWrote,
 		Evidence:         m.written,
 		HeartbeatTimeout: heartbeat, ElectionTimeout: heartbeat,
-		LeaseTimeout: cmp.Or(m.site.lease, 200*time.Millisecond),
+		LeaseTimeout: cmp.Or(m.site.lease, timeouts.LeaseTimeout),
 		DescribeNode: func() catalog.Node {
 			n := catalog.Node{Name: m.name, Release: "test"}
 			if !m.pool.IsZero() {

@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // The machines of these tests have a heartbeat timeout of 300 ms, and a lease of 200 ms.
@@ -40,7 +42,7 @@ func TestCrashedLeaderIsReplacedBeforeTheHeartbeatTimeout(t *testing.T) {
 
 					took := timeElection(t, all, func() { old.crash(); old.c = nil })
 					if terms := leader(all).c.raft.CurrentTerm() - term; took > earlyElection || terms != 1 {
-						t.Fatalf("the election took %v and %d terms, want one term within %v", took, terms, earlyElection)
+						t.Fatalf("the election took %v and %d terms, want %v and one", took, terms, earlyElection)
 					}
 
 					old.start()
@@ -57,9 +59,49 @@ func TestCrashedLeaderIsReplacedBeforeTheHeartbeatTimeout(t *testing.T) {
 	}
 }
 
-// crash ends a node without the delay of leaving gossip, and closes its port at once.
+// Each storage node crashes once, so the order of their ids cannot hide a wrong choice.
+func TestWitnessThatWinsEarlyPassesOverTheCrashedLeader(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		s.heartbeat, s.lease = 2*time.Second, 300*time.Millisecond
+		storage := s.form(t, 2)
+
+		token, _, err := leads(t, storage).c.NewToken(t.Context(), true, time.Hour)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		witness := s.newMachine(t, 2)
+		witness.pool = ids.Pool{}
+		if _, err := s.join(t.Context(), witness.dir, witness.name, token, true); err != nil {
+			t.Fatal(err)
+		}
+
+		witness.start()
+		voters(t, append(storage, witness), 3)
+
+		for range storage {
+			time.Sleep(settleTime) // virtual time
+			old := leads(t, storage)
+			survivor := storage[1-slices.Index(storage, old)]
+
+			// The survivor needs a new and slow connection, so the witness gets its pre-vote first.
+			survivor.dialDelay.Store(int64(250 * time.Millisecond))
+			survivor.c.transport.CloseStreams()
+
+			if took := timeElection(t, storage, func() { old.crash(); old.c = nil }); took > 2*time.Second {
+				t.Errorf("a storage node led after %v, want no wait for the crashed one", took)
+			}
+
+			survivor.dialDelay.Store(0)
+			old.start()
+		}
+	})
+}
+
+// crash closes a node's ports at once, so that it cannot tell the others that it leaves.
 func (m *machine) crash() {
 	c := m.c
+	c.gossip.wire.Shutdown()
 	c.mux.close()
 	c.cancel()
 

@@ -95,12 +95,12 @@ func (c *Cluster) watchLeadership() {
 // to date. Odd nodes (odd_catalog.go) are tried only if acceptsOdd is set, and after others that answer.
 func (c *Cluster) transferToStorageNode(acceptsOdd bool) {
 	opinions, voters, nodes := c.Liveness(), c.Voters(), c.State().Nodes
-	// Nodes that Raft has heard from within the heartbeat timeout, such as those that have just voted, are tried first.
+	// Nodes that Raft has heard from within the lease, such as those that have just voted, are tried first.
 	// That puts a dead former leader last, even if gossip does not suspect it yet. Within each group, the nodes that
 	// gossip sees alive come first. Gossip only affects the order, because it sees no node at all if the network drops
 	// its packets.
 	silent := func(id ids.Node) int {
-		if c.transport.silentFor(raft.ServerID(id.String())) > c.cfg.HeartbeatTimeout {
+		if c.transport.silentFor(raft.ServerID(id.String())) > c.cfg.LeaseTimeout {
 			return 1
 		}
 		return 0

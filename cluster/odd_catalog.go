@@ -53,7 +53,7 @@ func (c *Cluster) passOnIfOdd(attempts *oddTransfers) bool {
 
 	for id, votes := range c.Voters() {
 		if votes && !st.Nodes[id].Witness && !c.hasOddCatalog(id) {
-			isHeard = isHeard || c.transport.silentFor(raft.ServerID(id.String())) <= c.cfg.HeartbeatTimeout
+			isHeard = isHeard || c.transport.silentFor(raft.ServerID(id.String())) <= c.cfg.LeaseTimeout
 		}
 	}
 

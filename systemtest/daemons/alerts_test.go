@@ -179,7 +179,11 @@ func TestFullStateRefusesChanges(t *testing.T) {
 // TestUnboundAddressIsReported: status warns if another program uses the virtual address when a node becomes leader.
 func TestUnboundAddressIsReported(t *testing.T) {
 	t.Parallel()
-	c := testsite.New(t, testsite.Options{Nodes: 3})
+
+	// Without an early election, the test has the time to take the address first.
+	c := testsite.New(t, testsite.Options{Nodes: 3, Change: func(_ int, c *config.Config) {
+		c.Timeouts.Cluster.Lease = c.Timeouts.Cluster.Heartbeat
+	}})
 	s := c.AwaitStatus("a leader with the virtual address", func(s api.Status) bool {
 		return s.Bound
 	})

@@ -15,13 +15,12 @@ var fastTickers = map[string]string{
 	"it notices a hang, a pause or a dead link": `cluster/disk_watchdog.go target/session_watchdog.go
 		appliance/monitor/outages/watch.go`,
 	"it ticks only on the leader, or for an address that can move": `appliance/leader.go
-		appliance/hosts/homeaddress/manager.go appliance/hosts/vip/vipclients/tracker.go
-		appliance/hosts/leaderaffinity/mover_observe.go`,
+		appliance/hosts/homeaddress/manager.go appliance/hosts/vip/vipclients/tracker.go`,
 	"its loop rests unless there is work": `appliance/base/catalogcache/cache.go appliance/sockets_reconfigure.go
 		appliance/network/replicatls/switch.go appliance/nodes/forcequorum/adopt_replicas.go
-		appliance/storage/diskencryption/manager.go`,
-	"it ticks only while a request waits": `internal/await/await.go appliance/portal_group.go nfs/rpc/conn.go
-		nfs/rpc/conn_probe.go`,
+		appliance/storage/diskencryption/manager.go appliance/backup/site_restore_task.go`,
+	"it ticks only while a request waits": `internal/await/await.go appliance/portal_group.go
+		nfs/rpc/conn_probe.go appliance/monitor/io_trace.go`,
 }
 
 func TestEachTickerUnderASecondHasAReason(t *testing.T) {

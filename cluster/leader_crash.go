@@ -23,7 +23,8 @@ type hangup struct {
 	at     time.Time
 }
 
-// acceptedRaftConn reports its end if it is from the leader. Raft closes it as soon as a read fails.
+// acceptedRaftConn is a connection that another node has made for Raft. Raft closes it as soon as a read fails. If the
+// other node is the leader, Close tells watchLeaderCrashes.
 type acceptedRaftConn struct {
 	net.Conn
 	cluster *Cluster

@@ -21,7 +21,7 @@ const (
 	maxUploaded = 1000
 )
 
-// uploadedFile is a file as its upload has left it. While it stays so, its last write was no client's.
+// uploadedFile records the modification time of a finished upload. If that is unchanged, no client has written it.
 type uploadedFile struct {
 	share ids.Volume
 	ref   nfs.Ref

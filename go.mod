@@ -10,8 +10,8 @@ require (
 	github.com/alecthomas/kong v1.17.0
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/boombuler/barcode v1.2.0
-	github.com/chromedp/cdproto v0.162.10
-	github.com/chromedp/chromedp v0.25.2
+	github.com/chromedp/cdproto v0.162.11
+	github.com/chromedp/chromedp v0.25.3
 	github.com/container-storage-interface/spec v1.14.0
 	github.com/danielgtaylor/huma/v2 v2.42.0
 	github.com/getkin/kin-openapi v0.154.0
@@ -26,7 +26,7 @@ require (
 	github.com/kopia/kopia v0.23.1
 	github.com/kubernetes-csi/csi-test/v5 v5.7.0
 	github.com/minio/minio-go/v7 v7.4.1
-	github.com/moby/sys/mountinfo v0.8.0
+	github.com/moby/sys/mountinfo v0.8.1
 	github.com/pkg/sftp v1.13.13
 	github.com/pquerna/otp v1.5.0
 	github.com/prometheus/client_golang v1.25.0
@@ -34,7 +34,7 @@ require (
 	github.com/rogpeppe/go-internal v1.16.0
 	github.com/vishvananda/netlink v1.3.1
 	github.com/vmware/govmomi v0.56.2
-	github.com/willscott/go-nfs v0.1.0
+	github.com/willscott/go-nfs v0.1.1
 	github.com/wneessen/go-mail v0.8.2
 	github.com/yuin/goldmark/v2 v2.2.1
 	github.com/zeebo/blake3 v0.3.0

@@ -42,10 +42,16 @@
 //	storage        disks, pools, their space and classes, and replacements
 //	volumes        volumes, their replicas, snapshots and clones, and the trash
 //
-// All subjects can use these:
+// All subjects can use these, each of which is a layer of its own:
+//
+//	site           describes a whole site in a file, and restores it from there, for backups and the standby
+//	settings       the table of the settings of volumes, hosts and the cluster
+//	change         turns a call into commands of the catalog, and judges what they would harm
+//
+// They can use these, too:
 //
 //	health         judges facts: the headline, the warnings, and whether a node may fail, restart or hand over now
-//	base           the background loop, the table of settings, the type of a task, and a cluster in memory for tests
+//	base           the background loop, the time, the event log, and the type of a task
 //	web            the web interface, which is a client of the API
 //
 // The lowest layer defines the node's interfaces to the outside:
@@ -56,7 +62,7 @@
 // # Who answers which question
 //
 //   - May this node fail, restart or hand over now? health.Readiness.
-//   - Which settings are there, and does a clone or a restored site get them? The table in base/settings.
+//   - Which settings are there, and does a clone or a restored site get them? The table in package settings.
 //   - Which long work is going on? monitor.TaskList, to which each subject gives a task.Source.
 //   - How does something run in the background, and does this node lead? base.Loop and base.Leads.
 //   - How far is a repair, and which step is next? health/repair.

@@ -10,7 +10,7 @@ import (
 )
 
 // This file runs one attempt of a call at a time, and waits for obstacles that pass by themselves. The argument is in
-// appliance/base/requests/DESIGN.md.
+// appliance/change/requests/DESIGN.md.
 
 const (
 	// busyWait is how long a call is tried again while its handler is busy. Then the client gets ErrBusy.

@@ -8,7 +8,7 @@ import (
 )
 
 // This file decides which calls the catalog remembers for a day, and answers their repetitions. The argument is in
-// appliance/base/requests/DESIGN.md.
+// appliance/change/requests/DESIGN.md.
 
 // CallRecords keeps the records of calls that destroy something. Its methods take the call from the context.
 type CallRecords interface {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
-	"github.com/pmsapp/pmsapp/appliance/base/requests/grants"
+	"github.com/pmsapp/pmsapp/appliance/change/grants"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )

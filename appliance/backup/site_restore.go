@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/site"
+	"github.com/pmsapp/pmsapp/appliance/site"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// This file begins the restore of a site, and site_restore_task.go finishes it (appliance/base/site/DESIGN.md).
+// This file begins the restore of a site, and site_restore_task.go finishes it (appliance/site/DESIGN.md).
 
 // siteRestore is a run that is being compared with the cluster, or restored.
 type siteRestore struct {

@@ -2,16 +2,12 @@
 // panic in one harms no guest), and these packages:
 //
 //	calls         calls several nodes at once, and repeats a catalog command until its outcome is known
-//	requests      commits the command of a call once, however often the call is repeated
 //	views         makes a command see what the commands before it have done
 //	clustertime   owns the time: the date on which the nodes agree, its jumps, and the running time
 //	events        records what happens in the event log
 //	repeats       counts what happens again and again, for the event log and the audit log
-//	settings      has the table of the settings of volumes, hosts and the cluster
-//	site          describes a whole site in a file, and restores it from there, for backups and the standby
 //	subject       collects the REST calls, RPC handlers, loops and tasks of the subjects
 //	task          is the form in which a subject describes its long work
-//	memcluster    is a cluster in memory, for the tests of a subject's calls
 //	looptest      runs loops in tests
 //	catalogcache  keeps the part of the catalog on disk that a node needs before it has a leader
 package base

@@ -14,8 +14,8 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/settings"
-	"github.com/pmsapp/pmsapp/appliance/base/settings/settingstest"
+	"github.com/pmsapp/pmsapp/appliance/settings"
+	"github.com/pmsapp/pmsapp/appliance/settings/settingstest"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 

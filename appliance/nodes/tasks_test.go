@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/memcluster"
+	"github.com/pmsapp/pmsapp/appliance/change/memcluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/base/site"
+	"github.com/pmsapp/pmsapp/appliance/site"
 )
 
 const (

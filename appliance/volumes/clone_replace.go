@@ -7,13 +7,13 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/change/requests"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// This file lets a new clone take the place of a scratch clone. The argument is in appliance/base/requests/DESIGN.md.
+// This file lets a new clone take the place of a scratch clone. The argument is in appliance/change/requests/DESIGN.md.
 
 // newestSnapshot resolves api.LatestSnapshot, unless a snapshot has that name. It skips the snapshots that the cluster
 // has taken for a clone or before a rollback.

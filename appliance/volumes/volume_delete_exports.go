@@ -3,7 +3,7 @@ package volumes
 import (
 	"context"
 
-	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/change/requests"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 

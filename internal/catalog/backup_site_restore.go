@@ -7,7 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// This file has the record from which each leader goes on with the restore of a site (appliance/base/site/DESIGN.md).
+// This file has the record from which each leader goes on with the restore of a site (appliance/site/DESIGN.md).
 
 // Limits of the record of a site's restore.
 const (

@@ -16,7 +16,7 @@ const (
 )
 
 // CallRecord remembers a call of the API that destroys something, so that a late repetition destroys nothing else
-// (appliance/base/requests/DESIGN.md). It has no part of the call's body or answer.
+// (appliance/change/requests/DESIGN.md). It has no part of the call's body or answer.
 type CallRecord struct {
 	Key    ids.ID `json:"Key"`    // a digest of the call's Idempotency-Key
 	Digest string `json:"Digest"` // a keyed digest of what the call asks for

@@ -13,7 +13,7 @@ import (
 // uncontained has all places in appliance that start a goroutine or a ticker by themselves, by the reason for that. A
 // place is a folder with all below it, a file, or one declaration in a file.
 var uncontained = map[string]string{
-	"it is the loop itself": `base/runner.go base/memcluster/node.go:Run`,
+	"it is the loop itself": `base/runner.go change/memcluster/node.go:Run`,
 	"it serves hosts, so a node in which it panics has to end": `hosts/shares/ hosts/targets/ mirror_open.go
 		hosts/serving/ leader.go base/clustertime/time.go:Start`,
 	"it holds addresses that must move to another node if it stops": `hosts/vip/ hosts/homeaddress/`,

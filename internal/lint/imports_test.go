@@ -37,6 +37,9 @@ var applianceLayers = [][]string{
 	{""},
 	{"admin"},
 	{"access", "catalogbackup", "hosts", "monitor", "network", "nodes", "schedules", "storage", "volumes"},
+	{"site"},
+	{"settings"},
+	{"change"},
 	{"health", "base", "web"},
 	{"api", "config"},
 }

@@ -13,7 +13,7 @@ import (
 type plantedFault struct{ trial, file, right, wrong string }
 
 var plantedFaults = []plantedFault{
-	{"new secret", "appliance/base/requests/harms/harms.go",
+	{"new secret", "appliance/change/harms/harms.go",
 		"l.outdates != nil", "!ON && SAME"},
 	{"drain with a lone host", "appliance/nodes/harms.go",
 		"case in.Body.Cancel:", "case in.Body.Cancel || ON:"},

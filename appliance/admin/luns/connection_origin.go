@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	basesite "github.com/pmsapp/pmsapp/appliance/base/site"
+	basesite "github.com/pmsapp/pmsapp/appliance/site"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 

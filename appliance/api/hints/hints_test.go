@@ -70,7 +70,7 @@ func hasOption(text string) bool {
 // or the web interface gets it, and a plugin is told who can run its commands.
 func TestAllErrors(t *testing.T) {
 	found := 0
-	for _, dir := range []string{"../../admin", "../../monitor", "../../base/settings",
+	for _, dir := range []string{"../../admin", "../../monitor", "../../settings",
 		"..", "../../access/users", "../../hosts/shares", "../../hosts/targets",
 		"../../nodes", "../../../internal/*", "../../../replication/*", "../../../nfs/share"} {
 		eachError(t, dir, func(at token.Position, message, hint string) {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base/looptest"
-	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/change/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/whatif"
 )

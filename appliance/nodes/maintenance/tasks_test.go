@@ -3,8 +3,8 @@ package maintenance
 import (
 	"testing"
 
-	"github.com/pmsapp/pmsapp/appliance/base/memcluster"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/appliance/change/memcluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/settings"
+	"github.com/pmsapp/pmsapp/appliance/settings"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/schedule"
 )
@@ -281,7 +281,7 @@ func TestEachFieldHasAFate(t *testing.T) {
 		delete(all, field)
 	}
 	for field := range all {
-		t.Errorf("%s: if an admin sets it, it needs a row in appliance/base/settings. If not, add it to the list state",
+		t.Errorf("%s: if an admin sets it, it needs a row in appliance/settings. If not, add it to the list state",
 			field)
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/memcluster"
-	"github.com/pmsapp/pmsapp/appliance/base/settings/settingstest"
+	"github.com/pmsapp/pmsapp/appliance/change/memcluster"
+	"github.com/pmsapp/pmsapp/appliance/settings/settingstest"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )

@@ -9,10 +9,10 @@ export CGO_ENABLED = 0
 # A plain `go test` leaves the system tests out (internal/optin).
 export PMSAPP_SYSTEM_TESTS = 1
 # SEED chooses the random cases of tests (internal/seed), and TURN the part of their cases that long tests take (systemtest/rig/turn).
-# Both are fixed, so the gate runs what the author has run. `make test-all` takes all turns, and a seed that follows the commit.
+# Both are fixed, so the gate runs what the author has run. `make test-all` takes all turns, and a seed that follows the program.
 # `make sim` and `make soak` draw a fresh seed.
 FRESH := SEED=$(or $(SEED),fresh)
-FULL := SEED=$(or $(SEED),0x$(shell git rev-parse --short=12 HEAD 2>/dev/null || echo 1)) TURN=$(TURN)
+FULL := SEED=$(or $(SEED),0x$(shell git log -1 --format=%h --abbrev=12 -- . ':!*_test.go' ':!*.md' 2>/dev/null || echo 1)) TURN=$(TURN)
 export SEED ?= 1
 export TURN ?= 0
 PACKAGES := libiscsi-bin tgt nut-server qemu-utils qemu-block-extra iproute2 e2fsprogs mount util-linux gcc libc6-dev rpcbind nfs-common libnfs-utils mmdebstrap btrfs-progs xfsprogs systemd systemd-container apt-utils gpg gpg-agent man-db zsh fish qemu-user prometheus python3-aiosmtpd chromium qemu-system-x86 ovmf fdisk gdisk parted mtools genisoimage grub-common curl openssh-client openssh-server libjson-perl libio-socket-ssl-perl fuse3 busybox shellcheck libperl-critic-perl guestfish libguestfs-xfs nftables wireguard-tools wireguard-go patchelf ansible-core

@@ -10,34 +10,43 @@ import (
 	"time"
 )
 
-// A checkpoint is the saved state of a run that has not ended. It is written whenever a package ends or a test fails.
+// A checkpoint is the saved state of a run. It is written whenever a package ends or a test fails.
 type checkpoint struct {
-	Inputs string // those of the record, and the settings that decide which cases run
-	Record record
+	Settings string // those that decide which cases run
+	Record   record
+	HasEnded bool
 	// Failures has the failed tests of packages that are still running. Without it an interruption would give such a
 	// test a second chance.
 	Failures []result
 }
 
-// resume makes the run write checkpoints, and continues an interrupted run of this plan that had the same inputs.
-func (r *run) resume(plan, inputs string) {
+// resume makes the run write checkpoints, and continues the last run of this plan with those of its results that still
+// hold. A run that has ended is continued only after a change, such as the correction of a test.
+func (r *run) resume(plan, settings string) {
 	r.checkpointFile = filepath.Join(r.dir, plan+".checkpoint")
-	r.inputs = inputs
+	r.settings = settings
 
 	var saved checkpoint
 	content, err := os.ReadFile(r.checkpointFile)
-	if err != nil || json.Unmarshal(content, &saved) != nil || saved.Inputs != inputs {
+	if err != nil || json.Unmarshal(content, &saved) != nil || saved.Settings != settings {
 		return
 	}
 
-	r.record = saved.Record
-	r.isResumed = true
-	for _, failure := range saved.Failures {
-		s, _ := stageOf(failure.Stage)
-		r.record.add(s, r.packages, []result{failure})
+	now, former := r.record.Inputs, saved.Record.Inputs
+	if now.Shared != former.Shared || (saved.HasEnded && now.equal(former)) {
+		return
 	}
 
-	fmt.Fprintf(r.out, "Resuming the run that was interrupted after %s. To begin again, delete %s.\n",
+	r.record = record{Inputs: now, Times: saved.Record.Times, Wall: saved.Record.Wall}
+	r.isResumed = true
+
+	// The results that name forgotten tests belong to no stage, and are found again.
+	for _, s := range stages {
+		isOutdated := func(res result) bool { return res.Stage != s.name || !now.keepsVerdict(former, res) }
+		r.record.add(s, r.packages, slices.DeleteFunc(slices.Concat(saved.Record.Results, saved.Failures), isOutdated))
+	}
+
+	fmt.Fprintf(r.out, "Continuing the run that has taken %s so far. To begin again, delete %s.\n",
 		clock(r.record.Wall), r.checkpointFile)
 }
 
@@ -68,8 +77,10 @@ func (r *run) writeCheckpoint() {
 		return
 	}
 
-	saved := checkpoint{Inputs: r.inputs, Record: r.record, Failures: r.openFailures}
-	saved.Record.Wall += time.Since(r.began)
+	saved := checkpoint{Settings: r.settings, Record: r.record, HasEnded: r.hasEnded, Failures: r.openFailures}
+	if !r.hasEnded {
+		saved.Record.Wall += time.Since(r.began)
+	}
 
 	content, err := json.Marshal(saved)
 	err = errors.Join(err, os.WriteFile(r.checkpointFile+".new", content, 0o644))
@@ -80,13 +91,4 @@ func (r *run) writeCheckpoint() {
 	if err != nil {
 		fmt.Fprintln(r.out, "The checkpoint could not be written:", err)
 	}
-}
-
-// removeCheckpoint makes the next run begin again.
-func (r *run) removeCheckpoint() error {
-	if r.checkpointFile == "" {
-		return nil
-	}
-
-	return os.RemoveAll(r.checkpointFile)
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"io"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -13,7 +14,7 @@ func interruptedRun(t *testing.T) (next *run) {
 		{path: "nfs", dir: "nfs", tests: []string{"TestFails", "TestIsInterrupted"}},
 	}
 	first := &run{dir: t.TempDir(), out: io.Discard, packages: packages}
-	first.resume("test-all", "same inputs")
+	first.resume("test-all", "same settings")
 
 	vet, _ := stageOf("vet")
 	newReader(first, vet).end(nil)
@@ -43,7 +44,7 @@ func wantOpenTests(t *testing.T, r *run, want ...string) {
 
 func TestResumedRunKeepsFailuresAndRepeatsNothing(t *testing.T) {
 	r := interruptedRun(t)
-	r.resume("test-all", "same inputs")
+	r.resume("test-all", "same settings")
 	wantOpenTests(t, r, "TestIsInterrupted")
 
 	vet, _ := stageOf("vet")
@@ -56,20 +57,77 @@ func TestResumedRunKeepsFailuresAndRepeatsNothing(t *testing.T) {
 	}
 }
 
-func TestRunBeginsAgainAfterAChange(t *testing.T) {
+func TestRunBeginsAgainWithOtherSettings(t *testing.T) {
 	r := interruptedRun(t)
-	r.resume("test-all", "other inputs")
+	r.resume("test-all", "other settings")
 	wantOpenTests(t, r, "TestPasses", "TestFails", "TestIsInterrupted")
 }
 
 func TestRunBeginsAgainAfterItHasEnded(t *testing.T) {
 	r := interruptedRun(t)
-	r.resume("test-all", "same inputs")
+	r.resume("test-all", "same settings")
 	if err := r.carryOut("test-all", plan{}); err == nil {
 		t.Error("the run has passed, want the failure from before the interruption")
 	}
 
 	next := &run{dir: r.dir, out: io.Discard, packages: r.packages}
-	next.resume("test-all", "same inputs")
+	next.resume("test-all", "same settings")
 	wantOpenTests(t, next, "TestPasses", "TestFails", "TestIsInterrupted")
+}
+
+func TestCorrectionRepeatsOnlyTheTestsThatItCanAffect(t *testing.T) {
+	const admin, daemons = "systemtest/admin", "systemtest/daemons"
+
+	for script, want := range map[string][]string{
+		"echo 1 >" + admin + "/a_test.go": {admin, "cluster", "vet"},
+		"echo 1 >README.md":               {"cluster", "vet"},
+		"echo 1 >" + admin + "/rig.go":    {admin, daemons, "cluster", "vet"},
+	} {
+		top, shell := sampleClone(t)
+		shell("mkdir -p " + admin)
+
+		dir := t.TempDir()
+		newRun := func() *run {
+			r := &run{dir: dir, out: io.Discard}
+			for _, name := range []string{admin, daemons, "cluster"} {
+				r.packages = append(r.packages, pkg{path: name, dir: name, tests: []string{"TestIt"}})
+			}
+
+			var err error
+			if r.record.Inputs, err = readInputs(top); err != nil {
+				t.Fatal(err)
+			}
+
+			r.resume("test-all", "")
+
+			return r
+		}
+
+		first := newRun()
+		system, _ := stageOf("system")
+		units, _ := stageOf("units")
+		vet, _ := stageOf("vet")
+		first.noteResults(system, []result{{Stage: "system", Package: admin, Test: "TestIt", Verdict: failed}})
+		first.noteResults(system, []result{{Stage: "system", Package: daemons, Test: "TestIt", Verdict: passed}})
+		first.noteResults(units, []result{{Stage: "units", Package: "cluster", Test: "TestIt", Verdict: passed}})
+		first.noteResults(vet, []result{{Stage: "vet", Verdict: passed}})
+		_ = first.carryOut("test-all", plan{}) // It reports the failure.
+
+		shell(script)
+		second := newRun()
+
+		var got []string
+		for _, b := range slices.Concat(second.choose(system), second.choose(units)) {
+			for _, dir := range b.dirs {
+				got = append(got, strings.TrimPrefix(dir, "./"))
+			}
+		}
+		if len(second.commands(vet)) > 0 {
+			got = append(got, "vet")
+		}
+
+		if !slices.Equal(got, want) {
+			t.Errorf("after %s: expected to run %q again, got %q", script, want, got)
+		}
+	}
 }

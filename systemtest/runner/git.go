@@ -1,10 +1,7 @@
 package main
 
 import (
-	"crypto/sha256"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -134,36 +131,4 @@ func isSystemTestFile(top, file string) bool {
 
 	_, err := os.Stat(filepath.Join(top, file))
 	return err == nil
-}
-
-// inputDigest identifies what the verdicts of all tests depend on: the sources and the seed.
-func inputDigest(top string) (string, error) {
-	tree, err := gitList(top, "rev-parse", "HEAD^{tree}")
-	if err != nil {
-		return "", err
-	}
-
-	uncommitted, err := uncommittedFiles(top)
-	if err != nil {
-		return "", err
-	}
-
-	digest := sha256.New()
-	fmt.Fprintf(digest, "%q %q", tree, os.Getenv("SEED"))
-
-	for _, file := range uncommitted {
-		content, err := os.ReadFile(filepath.Join(top, file))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return "", err
-		}
-
-		fmt.Fprintf(digest, "%q %x", file, sha256.Sum256(content))
-	}
-
-	return fmt.Sprintf("%x", digest.Sum(nil)), nil
-}
-
-// caseSettings returns the variables with which make repeats the cases of this run.
-func caseSettings() string {
-	return "SEED=" + os.Getenv("SEED") + " TURN=" + os.Getenv("TURN")
 }

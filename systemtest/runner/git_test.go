@@ -59,19 +59,19 @@ rm systemtest/removed_test.go; touch systemtest/other_test.go; commit`)
 func TestEachChangeOfSourcesOrSeedChangesTheInputs(t *testing.T) {
 	top, shell := sampleClone(t)
 
-	var seen []string
+	var seen []inputs
 	for _, step := range []struct{ script, seed string }{
-		{":", "1"}, {":", "2"}, {"echo 1 >edited", "2"}, {"echo 2 >edited", "2"}, {"commit", "2"},
-		{"touch new", "2"}, {"echo 1 >new", "2"}, {"rm edited", "2"},
+		{":", "1"}, {":", "2"}, {"echo 1 >edited", "2"}, {"echo 2 >edited; commit", "2"},
+		{"touch new", "2"}, {"echo 1 >new", "2"}, {"rm edited", "2"}, {"touch a_test.go", "2"}, {"touch a.md", "2"},
 	} {
 		shell(step.script)
 		t.Setenv("SEED", step.seed)
 
-		digest, err := inputDigest(top)
-		if err != nil || slices.Contains(seen, digest) {
-			t.Fatalf("after %+v the digest is %s (%v), want a new one", step, digest, err)
+		got, err := readInputs(top)
+		if err != nil || slices.ContainsFunc(seen, got.equal) {
+			t.Fatalf("after %+v the inputs are %v (%v), want new ones", step, got, err)
 		}
 
-		seen = append(seen, digest)
+		seen = append(seen, got)
 	}
 }

@@ -102,7 +102,7 @@ func start(r *run, name string, o options) error {
 
 // reuseResults takes over the results of the plan after, and those of an interrupted run, if they still apply.
 func reuseResults(r *run, name string, p plan, after string) error {
-	inputs, err := inputDigest(r.top)
+	inputs, err := readInputs(r.top)
 	if err != nil {
 		if p.whole || after != "" {
 			fmt.Fprintln(r.out, "This run can neither continue another nor resume:", err)
@@ -118,7 +118,7 @@ func reuseResults(r *run, name string, p plan, after string) error {
 			return err
 		}
 
-		if earlier.Inputs == inputs {
+		if earlier.Inputs.equal(inputs) {
 			r.record = earlier
 		} else {
 			fmt.Fprintf(r.out, "The last make %s had other sources or another seed, so its tests run again.\n", after)
@@ -126,7 +126,7 @@ func reuseResults(r *run, name string, p plan, after string) error {
 	}
 
 	if p.whole && r.only == "" {
-		r.resume(name, fmt.Sprintln(inputs, caseSettings(), r.strict, os.Getuid()))
+		r.resume(name, fmt.Sprintln(caseSettings(), r.strict, os.Getuid()))
 	}
 
 	return nil

@@ -40,7 +40,7 @@ type stageTime struct {
 
 // A record has all that has happened in a run.
 type record struct {
-	Inputs  string // see inputDigest; empty outside a clone
+	Inputs  inputs // zero outside a clone
 	Results []result
 	// Done has the tests that have run in full, by result.name. One that has failed is done: no stage repeats it.
 	Done  map[string]bool

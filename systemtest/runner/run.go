@@ -28,8 +28,9 @@ type run struct {
 	began     time.Time
 
 	checkpointFile string // empty: the run cannot resume
-	inputs         string
+	settings       string // see checkpoint.Settings
 	isResumed      bool
+	hasEnded       bool
 
 	mu           sync.Mutex // guards the following fields, which two stages use at the same time
 	out          io.Writer
@@ -59,8 +60,10 @@ func (r *run) carryOut(name string, p plan) error {
 	if len(r.record.Results) == 0 {
 		return fmt.Errorf("%s has no test in %s", name, r.only)
 	}
+	r.hasEnded = true
+	r.writeCheckpoint()
+
 	list, err := r.record.save(r.dir, name)
-	err = errors.Join(err, r.removeCheckpoint())
 	if !r.record.report(r.out, list) {
 		return errors.Join(err, errFailed)
 	}

@@ -4,7 +4,7 @@
 //
 // table.go says what a row is. volume.go, host.go and cluster.go have the rows. values.go converts between requests
 // and values. calls.go carries out the calls of admins that change the settings of a volume or a host. file.go has
-// what the file of a site needs.
+// what the file of a site needs. Package settingstest has the checks that tests share.
 package settings
 
 import (

@@ -84,6 +84,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 		}
 		f.reported.Store(next.Index)
 	}
+	next.Publish()
 	f.state.Store(next)
 	f.history.Load().add(next)
 	f.reached.set(next.Index)
@@ -155,6 +156,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 func (f *fsm) replaceState(s *catalog.State, size int64) {
 	f.replayed = 0
 	f.reported.Store(s.Index)
+	s.Publish()
 	f.state.Store(s)
 	f.history.Load().add(s)
 	f.reached.set(s.Index)

@@ -154,6 +154,8 @@ type State struct {
 	WebCertificate WebCertificate `json:"WebCertificate,omitzero"`
 
 	Pairing Pairing `json:"Pairing,omitzero"` // the standby site, or the primary of which this site is the standby
+
+	order *volumeOrder // set by Publish
 }
 
 // Node is a member of the cluster.

@@ -5,7 +5,6 @@ import (
 	"iter"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -173,21 +172,10 @@ func (s *State) AllVolumes() []Volume {
 	return slices.AppendSeq(slices.Grow([]Volume(nil), len(s.Volumes)), s.EachVolume())
 }
 
-// EachVolume yields what AllVolumes returns. It sorts only the names, because moving the volumes costs far more.
+// EachVolume yields what AllVolumes returns.
 func (s *State) EachVolume() iter.Seq[Volume] {
-	type key struct {
-		name string
-		id   ids.Volume
-	}
-
 	return func(yield func(Volume) bool) {
-		order := make([]key, 0, len(s.Volumes))
-		for id, v := range s.Volumes {
-			order = append(order, key{v.Name, id})
-		}
-		slices.SortFunc(order, func(a, b key) int { return strings.Compare(a.name, b.name) })
-
-		for _, k := range order {
+		for _, k := range s.volumeKeys() {
 			if !yield(s.Volumes[k.id]) {
 				return
 			}

@@ -17,6 +17,10 @@ const (
 	keptStreamTimeout = 100 * time.Millisecond
 )
 
+// LongQuery is a request that says itself whether it only reads. If so, it may reuse a stream. It is never sent twice,
+// because its answer may take long, or cost the callee much.
+type LongQuery interface{ OnlyReads() bool }
+
 // callee is the node that is called, and the way to open a stream to it.
 type callee struct {
 	node ids.Node
@@ -26,7 +30,14 @@ type callee struct {
 // call makes a call. One that may change something gets a new stream: after the failure of a kept one, nobody would
 // know whether it may be sent again.
 func (c *Cluster) call(ctx context.Context, to callee, method string, in, out any) error {
-	if c.cfg.IsQuery == nil || !c.cfg.IsQuery(method) {
+	if attached, isAttached := in.(Attached); isAttached && len(attached.Data) == 0 {
+		in = attached.Request
+	}
+
+	send := c.query
+	if long, tells := in.(LongQuery); tells && long.OnlyReads() {
+		send = c.queryOnce
+	} else if c.cfg.IsQuery == nil || !c.cfg.IsQuery(method) {
 		conn, err := to.dial(ctx, to.node)
 		if err != nil {
 			return err
@@ -41,7 +52,7 @@ func (c *Cluster) call(ctx context.Context, to callee, method string, in, out an
 	}
 	request.KeepAlive = true
 
-	response, err := c.query(ctx, to, request)
+	response, err := send(ctx, to, request)
 	if err != nil {
 		return err
 	}
@@ -55,21 +66,9 @@ func (c *Cluster) query(ctx context.Context, to callee, request rpcMessage) (res
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 
-	authorities := c.closeOutdatedStreams()
-	onNewStream := func() (rpcMessage, error) {
-		conn, err := to.dial(ctx, to.node)
-		if err != nil {
-			return rpcMessage{}, err
-		}
-
-		s := keptStream{conn: conn, to: to.node, authorities: authorities, isForQuery: true}
-
-		return c.exchangeAndKeep(ctx, s, request)
-	}
-
-	kept, isThere := c.idleStreams.takeNewest(func(s keptStream) bool { return s.to == to.node && s.isForQuery })
+	kept, isThere := c.takeQueryStream(to.node)
 	if !isThere {
-		return onNewStream()
+		return c.queryOnNewStream(ctx, to, request)
 	}
 
 	ended := make(chan struct{})
@@ -90,7 +89,7 @@ func (c *Cluster) query(ctx context.Context, to callee, request rpcMessage) (res
 	case <-time.After(keptStreamTimeout):
 	}
 
-	second, secondErr := onNewStream()
+	second, secondErr := c.queryOnNewStream(ctx, to, request)
 	cancel()
 	<-ended
 
@@ -99,4 +98,47 @@ func (c *Cluster) query(ctx context.Context, to callee, request rpcMessage) (res
 	}
 
 	return response, nil
+}
+
+// queryOnce sends a request on a kept stream that has just answered a ping, or else on a new one.
+func (c *Cluster) queryOnce(ctx context.Context, to callee, request rpcMessage) (rpcMessage, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+
+	kept, isThere := c.takeQueryStream(to.node)
+	if isThere && ping(ctx, kept.conn) {
+		return c.exchangeAndKeep(ctx, kept, request)
+	}
+
+	return c.queryOnNewStream(ctx, to, request)
+}
+
+// ping tells whether a stream answers within keptStreamTimeout, and can carry another call. Otherwise it closes it.
+func ping(ctx context.Context, conn net.Conn) bool {
+	ctx, cancel := context.WithTimeout(ctx, keptStreamTimeout)
+	defer cancel()
+
+	keepOpen := context.AfterFunc(ctx, func() { conn.Close() })
+	response, err := exchange(conn, rpcMessage{Method: string(termMethod), Body: []byte("{}"), KeepAlive: true}, nil)
+
+	return err == nil && response.KeepAlive && keepOpen()
+}
+
+func (c *Cluster) takeQueryStream(to ids.Node) (keptStream, bool) {
+	c.closeOutdatedStreams()
+
+	return c.idleStreams.takeNewest(func(s keptStream) bool { return s.to == to && s.isForQuery })
+}
+
+func (c *Cluster) queryOnNewStream(ctx context.Context, to callee, request rpcMessage) (rpcMessage, error) {
+	authorities := c.closeOutdatedStreams()
+
+	conn, err := to.dial(ctx, to.node)
+	if err != nil {
+		return rpcMessage{}, err
+	}
+
+	s := keptStream{conn: conn, to: to.node, authorities: authorities, isForQuery: true}
+
+	return c.exchangeAndKeep(ctx, s, request)
 }

@@ -17,7 +17,13 @@ import (
 type queryPair struct {
 	from, to *machine
 	dials    atomic.Int32
+	answers  atomic.Int32
 }
+
+// longQuery is a request that only reads.
+type longQuery time.Duration
+
+func (longQuery) OnlyReads() bool { return true }
 
 func newQueryPair(t *testing.T, s *site) *queryPair {
 	all := s.form(t, 3)
@@ -25,6 +31,7 @@ func newQueryPair(t *testing.T, s *site) *queryPair {
 	p.to = others(all, p.from)[0]
 
 	answer := Handle(func(_ context.Context, _ ids.Node, delay time.Duration) (time.Duration, error) {
+		p.answers.Add(1)
 		time.Sleep(delay)
 		return delay, nil
 	})
@@ -32,7 +39,9 @@ func newQueryPair(t *testing.T, s *site) *queryPair {
 	p.to.c.mu.Lock()
 	defer p.to.c.mu.Unlock()
 	p.to.c.handlers = maps.Clone(p.to.c.handlers)
-	p.to.c.handlers["query"], p.to.c.handlers["change"] = answer, answer
+	for _, method := range []string{"query", "long-query", "change"} {
+		p.to.c.handlers[method] = answer
+	}
 
 	return p
 }
@@ -44,8 +53,13 @@ func (p *queryPair) call(ctx context.Context, method string, delay time.Duration
 		return p.from.c.dialForCall(ctx, to)
 	}
 
+	var request any = delay
+	if method == "long-query" {
+		request = Attached{Request: longQuery(delay)}
+	}
+
 	began := time.Now()
-	err := p.from.c.call(ctx, callee{p.to.c.Self(), dial}, method, delay, nil)
+	err := p.from.c.call(ctx, callee{p.to.c.Self(), dial}, method, request, nil)
 
 	return time.Since(began), err
 }
@@ -102,6 +116,25 @@ func TestQueryOutlivesAClosedOrSilentStream(t *testing.T) {
 
 		go io.Copy(io.Discard, p.replaceKeptStream())
 		p.expectAnswer(t, "query", 0, keptStreamTimeout)
+	})
+}
+
+func TestLongQueryIsSentOnceOnAStreamThatAnswers(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		p := newQueryPair(t, s)
+
+		for range 3 {
+			p.expectAnswer(t, "long-query", 10*time.Second, 10*time.Second)
+		}
+		if dials, answers := p.dials.Load(), p.answers.Load(); dials != 1 || answers != 3 {
+			t.Errorf("expected one dial and three answers, got %d and %d", dials, answers)
+		}
+
+		p.replaceKeptStream().Close()
+		p.expectAnswer(t, "long-query", 0, 0)
+
+		go io.Copy(io.Discard, p.replaceKeptStream())
+		p.expectAnswer(t, "long-query", 0, keptStreamTimeout)
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/appliance/schedules"
 	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/await/tick"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
@@ -361,16 +362,15 @@ func (l *leadership) run(ctx context.Context) {
 		s := &l.node.sockets
 		l.node.links.Run(ctx, slices.Concat(s.portals, s.nfs.Streams(), []net.Listener{s.api}))
 	})
-	tick := time.NewTicker(leaderTick)
-	defer tick.Stop()
+	ticker, idle := tick.New(leaderTick), tick.New(idlePause)
 	for {
 		l.mu.Lock()
 		want := l.leading && !l.closing
 		l.mu.Unlock()
 
-		ticks := tick.C
-		if !want && !l.isLoopDue.Load() {
-			ticks = nil // A tick that nobody awaits wakes no thread.
+		var ticks <-chan time.Time
+		if want || l.isLoopDue.Load() {
+			ticks = ticker.Next()
 		}
 
 		if want && !l.coversAllLUNs() {
@@ -387,7 +387,7 @@ func (l *leadership) run(ctx context.Context) {
 		case <-l.wake:
 		case <-l.needsTick:
 			continue
-		case <-time.After(idlePause):
+		case <-idle.Next():
 			continue
 		case <-ticks:
 			if !l.isLoopDue.Swap(false) {

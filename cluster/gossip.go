@@ -82,7 +82,7 @@ func newGossip(id *identity, cfg Config) (*gossip, error) {
 	all := newLiveAddresses()
 	c.Events = all
 	c.ProbeInterval, c.ProbeTimeout, c.SuspicionMult = 500*time.Millisecond, 250*time.Millisecond, 4
-	c.GossipInterval, c.PushPullInterval, c.TCPTimeout = 100*time.Millisecond, 15*time.Second, 2*time.Second
+	c.GossipInterval, c.PushPullInterval, c.TCPTimeout = 250*time.Millisecond, 15*time.Second, 2*time.Second
 	// Compression is off. It allocates 64 KiB even for a message of some hundred bytes, which alone would often trigger
 	// Go's garbage collector. Nodes that do compress still accept uncompressed messages.
 	c.EnableCompression = false

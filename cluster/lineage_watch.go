@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pmsapp/pmsapp/internal/await/tick"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/lineage"
 )
@@ -118,8 +119,7 @@ func (c *Cluster) announceTargets(withSettled bool) (all []route) {
 // watchLineage runs lineage exchanges: periodically with the machines that announceTargets lists, and at once with any
 // machine that has answered with the certificate of an unknown CA.
 func (c *Cluster) watchLineage() {
-	tick := time.NewTicker(announceEvery)
-	defer tick.Stop()
+	ticker := tick.New(announceEvery)
 	call := func(routes ...route) { c.work.Go(func() { c.exchangeWith(c.ctx, routes...) }) }
 	call(c.announceTargets(true)...)
 	ticks := 0
@@ -133,7 +133,7 @@ func (c *Cluster) watchLineage() {
 				asked[addr] = true
 				call(route{addr, c.id.connect})
 			}
-		case <-tick.C:
+		case <-ticker.Next():
 			clear(asked)
 			ticks++
 			call(c.announceTargets(ticks%settledEvery == 0)...)

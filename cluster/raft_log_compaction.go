@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pmsapp/pmsapp/internal/await/tick"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -148,8 +149,7 @@ func warnTreeSpace(used, from float64, log *slog.Logger) float64 {
 // compactLogLoop takes snapshots until ctx ends. It also makes the store begin its journal as soon as the upgrade
 // allows it.
 func compactLogLoop(ctx context.Context, t *watchedTransport, f *fsm, s *store, log *slog.Logger) {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
+	ticker := tick.New(time.Second)
 	var next, pauseEnd time.Time // next is the end of the delay after a failure
 	full := nearlyFull
 	most := t.raft.Load().ReloadableConfig().TrailingLogs
@@ -157,7 +157,7 @@ func compactLogLoop(ctx context.Context, t *watchedTransport, f *fsm, s *store, 
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-ticker.Next():
 		case <-f.due:
 		}
 		if !s.hasJournal() && time.Now().After(next) && f.state.Load().MayWrite(catalog.JournalSince) == nil {

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/pmsapp/pmsapp/internal/await/tick"
 )
 
 // Raft remembers the index of its last log entry in memory. In two cases that index refers to an entry that the store
@@ -26,14 +28,13 @@ func isLogPositionLost(r *raft.Raft, s *store) bool {
 // watchLog returns ErrLogPositionLost when the entry that Raft takes for its last one has been missing from the store
 // for longer than diskHangTimeout. It returns nil when ctx ends.
 func watchLog(ctx context.Context, r *raft.Raft, s *store) error {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
+	ticker := tick.New(time.Second)
 	// It counts ticks instead of measuring time, because this process may have been suspended.
 	for seen := 0; seen <= int(diskHangTimeout/time.Second); seen++ {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-tick.C:
+		case <-ticker.Next():
 		}
 		if !isLogPositionLost(r, s) {
 			seen = -1

@@ -48,7 +48,7 @@
 // Files, secrets and the process:
 //
 //	accept       the accept loop of a listener
-//	await        waits that end with their context
+//	await        waits that end with their context, and tickers with a common phase
 //	container    whether the program runs in its container image
 //	exclusive    locks on files, devices and ports that only one process may have
 //	gcstall      holds heartbeats back while the garbage collector is stalled

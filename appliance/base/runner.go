@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/await/tick"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
 )
 
@@ -51,8 +52,8 @@ func (s Status) isFailing() bool { return s.Panics > 0 && time.Since(s.Panicked)
 type runningLoop struct {
 	Loop
 	runner  *Runner
-	ticks   <-chan time.Time // those of Every, or nil
-	recheck chan struct{}    // signals that While may have another result; capacity 1
+	ticker  *tick.Ticker  // for Every, or nil
+	recheck chan struct{} // signals that While may have another result; capacity 1
 	status  Status
 	backoff time.Duration // how long the loop waited after its last panic; Runner.mu guards it
 }
@@ -131,9 +132,7 @@ func (l *runningLoop) awaitEnd(ctx context.Context, ended <-chan struct{}) {
 // soon as its one step has returned.
 func (l *runningLoop) runUntilDone(ctx context.Context) {
 	if l.Every > 0 {
-		t := time.NewTicker(l.Every)
-		defer t.Stop()
-		l.ticks = t.C
+		l.ticker = tick.New(l.Every)
 	}
 
 	// After a panic the next step does not wait for Wake, because the failed step may have consumed the last signal.
@@ -149,13 +148,21 @@ func (l *runningLoop) isSingle() bool { return l.Every == 0 && l.Wake == nil }
 
 func (l *runningLoop) holds() bool { return l.While == nil || l.While() }
 
+func (l *runningLoop) nextTick() <-chan time.Time {
+	if l.ticker == nil {
+		return nil
+	}
+
+	return l.ticker.Next()
+}
+
 // awaitStep waits until the next step is due. It returns false if there is none, or if While is false at a signal on
 // recheck.
 func (l *runningLoop) awaitStep(ctx context.Context, recheck <-chan struct{}) bool {
 	for !l.isSingle() {
 		select {
 		case <-ctx.Done():
-		case <-l.ticks:
+		case <-l.nextTick():
 		case <-l.Wake:
 		case <-recheck:
 			if l.holds() {
@@ -180,7 +187,7 @@ func (l *runningLoop) rest(ctx context.Context) {
 		}
 
 		select {
-		case <-l.ticks: // A missed tick would make all loops of a new leader compete with its take-over.
+		case <-l.nextTick(): // A missed tick would make all loops of a new leader compete with its take-over.
 		default:
 		}
 	}

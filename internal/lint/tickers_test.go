@@ -64,7 +64,7 @@ func periodOf(info *types.Info, node ast.Node) time.Duration {
 
 	switch n := node.(type) {
 	case *ast.CallExpr:
-		if name := types.ExprString(n.Fun); name == "time.NewTicker" || name == "time.Tick" {
+		if name := types.ExprString(n.Fun); name == "time.NewTicker" || name == "time.Tick" || name == "tick.New" {
 			period = n.Args[0]
 		}
 	case *ast.KeyValueExpr:

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/await/tick"
 	"github.com/pmsapp/pmsapp/internal/filetree"
 )
 
@@ -80,11 +81,10 @@ const idleBeforeCommit = 5 * time.Second
 // commitTimesLoop runs in a goroutine of its own. It commits the mtime and ctime of files that have become idle. While
 // other files are still being written, it keeps raising the clock's ceiling. It also notices when the volume has grown.
 func (s *Share) commitTimesLoop() {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
+	ticker := tick.New(time.Second)
 	for {
 		select {
-		case <-tick.C:
+		case <-ticker.Next():
 		case <-s.ctx.Done():
 			return
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/await/tick"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -164,10 +165,9 @@ func (k *Manager) Abandon(ctx context.Context) {
 
 // Run holds the addresses that this node is to have, until ctx ends.
 func (k *Manager) Run(ctx context.Context) {
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
+	ticker, idle := tick.New(pollInterval), tick.New(idleInterval)
 
-	for ticks := tick.C; ; {
+	for ticks := ticker.Next(); ; {
 		select {
 		case <-ctx.Done():
 			k.setLeading(ctx, false)
@@ -178,12 +178,12 @@ func (k *Manager) Run(ctx context.Context) {
 			k.collectState()
 
 			if len(k.cfg.Cluster.State().Homes) == 0 && len(k.held) == 0 {
-				ticks = time.After(idleInterval)
+				ticks = idle.Next()
 				continue
 			}
 		}
 
-		ticks = tick.C
+		ticks = ticker.Next()
 		st := k.cfg.Cluster.State()
 		wanted := k.wantedAddresses(st)
 		k.addReturning(st, wanted)

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pmsapp/pmsapp/internal/await/tick"
 	"github.com/pmsapp/pmsapp/internal/ioloop"
 )
 
@@ -98,13 +99,12 @@ func (l *listener) Close() error {
 
 // watch checks the connections until the listener is closed, and forgets those that are closed.
 func (l *listener) watch() {
-	tick := time.NewTicker(watchEvery)
-	defer tick.Stop()
+	ticker := tick.New(watchEvery)
 	for {
 		select {
 		case <-l.quit:
 			return
-		case <-tick.C:
+		case <-ticker.Next():
 		}
 		l.mu.Lock()
 		l.all = slices.DeleteFunc(l.all, func(a *acceptedConn) bool { return a.adjustTimeout() != nil })

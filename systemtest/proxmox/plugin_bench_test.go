@@ -18,7 +18,10 @@ import (
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
 
-var volumes = flag.Int("volumes", 500, "BenchmarkPlugin: how many disks the storage has")
+var (
+	volumes       = flag.Int("volumes", 500, "BenchmarkPlugin: how many disks the storage has")
+	diskSnapshots = flag.Int("snapshots", 0, "BenchmarkPlugin: how many snapshots each of these disks has")
+)
 
 // BenchmarkPlugin measures how long Proxmox waits for the calls of the plugin, in a storage with many disks. The
 // processor time is that of the plugin and of all three nodes together.
@@ -33,6 +36,7 @@ func BenchmarkPlugin(b *testing.B) {
 	h.add(c)
 	began := time.Now()
 	fill(b, c)
+	snapshotAll(b, c)
 	fmt.Fprintf(os.Stderr, "%d volumes were made in %.0f s\n", *volumes, time.Since(began).Seconds())
 
 	var disk, copied string
@@ -58,6 +62,7 @@ func BenchmarkPlugin(b *testing.B) {
 	}
 	nothing := func() {}
 	measure("status", "50ms", nothing, func() { h.do("status", pms, s, map[string]any{}) })
+	measure("list", "1s", nothing, func() { h.do("list_images", pms, s, nil, nil, map[string]any{}) })
 	measure("allocate", "1s", nothing, func() { disk = h.do("alloc_image", pms, s, "1", "raw", nil, size) })
 	h.write(disk, 1)
 	number := 0
@@ -82,7 +87,7 @@ func fill(b *testing.B, c *testsite.Site) {
 	for w := range 16 {
 		all.Go(func() {
 			for i := w; i < *volumes; i += 16 {
-				v := api.NewVolume{Name: fmt.Sprintf("pms-vm-%d-disk-0", 1000+i), Size: 64 << 20, Replicas: 2}
+				v := api.NewVolume{Name: filledDisk(i), Size: 64 << 20, Replicas: 2}
 				if _, err := program.CreateVolume(b.Context(), c.Cluster, v); err != nil {
 					b.Error(err)
 					return
@@ -92,6 +97,23 @@ func fill(b *testing.B, c *testsite.Site) {
 	}
 	if all.Wait(); b.Failed() {
 		b.FailNow()
+	}
+}
+
+func filledDisk(number int) string { return fmt.Sprintf("pms-vm-%d-disk-0", 1000+number) }
+
+// snapshotAll gives the disks that fill has made their snapshots, in groups of 50 disks.
+func snapshotAll(b *testing.B, c *testsite.Site) {
+	var disks []string
+	for i := range *volumes {
+		disks = append(disks, filledDisk(i))
+	}
+
+	for round := range *diskSnapshots {
+		for group := range slices.Chunk(disks, 50) {
+			c.Succeeds(c.Client().CreateSnapshots(b.Context(),
+				api.NewSnapshot{Volumes: group, Name: fmt.Sprint("old", round)}))
+		}
 	}
 }
 

@@ -155,7 +155,8 @@ const state = `
 		Exports Former Homes Hosts Index Keys LastGroup Leader Lineage Maintenance Maps Nodes Outcomes PoolMoves
 		Receivers Removals Removed Repositories Requests Reservations Resync Rules Schedules Shares Space JoinTokens
 		ReplicaTLS Trees DiskEncryption Listening Tunables Upgraded Users Volumes Votes Window
-	State: ReadSnapshots Overrides PendingPurges
+	State: ReadSnapshots Overrides PendingPurges Order
+	VolumeOrder: keysOf
 	PendingPurge: Pool Volume
 	State: LineageKeys LUNHistory TargetHistory
 	State: AdminTokenNodes CatalogKey SealedSecrets

@@ -155,7 +155,7 @@ type State struct {
 
 	Pairing Pairing `json:"Pairing,omitzero"` // the standby site, or the primary of which this site is the standby
 
-	order *volumeOrder // set by Publish
+	Order VolumeOrder `json:"-"` // set by Publish
 }
 
 // Node is a member of the cluster.

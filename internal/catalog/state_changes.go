@@ -21,7 +21,7 @@ func (s *State) ReplicaChanges(was *State) (volumes []ids.Volume, isComplete boo
 	rest.Index, rest.Volumes, rest.Snapshots, rest.Trees = was.Index, was.Volumes, was.Snapshots, was.Trees
 	rest.Events, rest.Audit, rest.Requests, rest.Outcomes = was.Events, was.Audit, was.Requests, was.Outcomes
 	rest.Receivers, rest.Alarms, rest.ExpiryClock, rest.Calls = was.Receivers, was.Alarms, was.ExpiryClock, was.Calls
-	rest.Tasks = was.Tasks
+	rest.Tasks, rest.Order = was.Tasks, was.Order
 	if len(s.Volumes) != len(was.Volumes) || !reflect.DeepEqual(&rest, was) {
 		return nil, false
 	}

@@ -24,7 +24,7 @@ func (s *State) configuration() *State {
 	c.Events, c.Audit, c.Requests, c.Calls, c.ExpiryClock = nil, AuditLog{}, nil, nil, 0
 	c.Receivers, c.Alarms, c.Connectors, c.Repairs = nil, nil, nil, nil
 	c.Schedules, c.Repositories, c.PoolMoves, c.Removals = nil, nil, nil, nil
-	c.Tasks, c.Mutes = TaskLog{}, nil
+	c.Tasks, c.Mutes, c.Order = TaskLog{}, nil, VolumeOrder{}
 
 	c.Pairing = Pairing{Demotion: s.Pairing.Demotion, Unconfirmed: s.Pairing.Unconfirmed,
 		Switched: s.Pairing.Switched, Primary: s.Pairing.Primary}

@@ -14,29 +14,33 @@ type volumeKey struct {
 	id   ids.Volume
 }
 
-// volumeOrder has the sorted volumes of one state.
-type volumeOrder struct {
-	of   *State // A copy of that state has the same volumeOrder, but may get other volumes.
-	keys func() []volumeKey
-}
+// VolumeOrder keeps the sorted volumes of a published state. It is no part of the state's content.
+type VolumeOrder struct{ keysOf *func(*State) []volumeKey }
+
+// Equal is always true, so that the order makes no two states differ.
+func (VolumeOrder) Equal(VolumeOrder) bool { return true }
 
 // Publish declares that the state's volumes change no more, so that it sorts them only once. Call it before another
 // goroutine can see the state.
 func (s *State) Publish() {
-	if !s.isPublished() {
-		s.order = &volumeOrder{of: s, keys: sync.OnceValue(s.sortVolumes)}
-	}
-}
+	sorted := sync.OnceValue(s.sortVolumes)
 
-func (s *State) isPublished() bool { return s.order != nil && s.order.of == s }
+	s.Order.keysOf = new(func(asker *State) []volumeKey {
+		if asker != s { // A copy has this function too, but may have other volumes.
+			return asker.sortVolumes()
+		}
+
+		return sorted()
+	})
+}
 
 // volumeKeys returns the volumes in the order of their names. The caller must not change the result.
 func (s *State) volumeKeys() []volumeKey {
-	if s.isPublished() {
-		return s.order.keys()
+	if s.Order.keysOf == nil {
+		return s.sortVolumes()
 	}
 
-	return s.sortVolumes()
+	return (*s.Order.keysOf)(s)
 }
 
 func (s *State) sortVolumes() []volumeKey {

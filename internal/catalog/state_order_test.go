@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"reflect"
 	"slices"
 	"testing"
 
@@ -40,4 +41,21 @@ func TestPublishedStateSortsOnceAndPassesItsOrderToNoCopy(t *testing.T) {
 	renamed.Publish()
 	expectVolumeOrder(t, renamed, "b", "c")
 	expectVolumeOrder(t, s, "a", "b")
+}
+
+func TestPublishingMakesNoTwoStatesDiffer(t *testing.T) {
+	s := Empty()
+	s.setVolume(Volume{ID: ids.Volume{1}, Name: "a"})
+	plain, next := s.clone(), s.clone()
+	s.Publish()
+	next.Publish()
+
+	changed, isComplete := next.ReplicaChanges(s)
+	if len(changed) > 0 || !isComplete || !next.HasSameConfiguration(s) {
+		t.Errorf("expected no change between two published copies, got %v (complete: %v)", changed, isComplete)
+	}
+
+	if got, want := s.Digests(), plain.Digests(); !reflect.DeepEqual(got, want) {
+		t.Errorf("expected the digests %v, got %v", want, got)
+	}
 }

@@ -93,7 +93,7 @@ var checkedParts = []struct {
 var uncheckedParts = map[string]string{
 	"it has no setting": `Index Cluster Lineage Epoch Leader Base Former Trash ExpiryClock Deleted Events Requests Removed
 		AdminTokenNodes CatalogKey SealedSecrets
-		ReadSnapshots Calls PendingPurges
+		ReadSnapshots Calls PendingPurges Order
 		LastGroup Reservations Outcomes Alarms Keys Votes Removals LineageKeys LUNHistory TargetHistory Audit
 		SecondFactors Ancestors Incidents Repairs Revocations Reductions Tasks`,
 	"it is checked when it is uploaded, and the answer has warnings": "WebCertificate",

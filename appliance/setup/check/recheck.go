@@ -59,7 +59,9 @@ func SaveFindings(ctx context.Context, file string) error {
 func ForNode(file string) appliance.Check { return forNode(os.DirFS("/"), file) }
 
 func forNode(root fs.FS, file string) appliance.Check {
-	began := time.Now()
+	began, ownCheck := time.Now(), pausingWhileSound(func(ctx context.Context) warning.Findings {
+		return recheck(ctx, file)
+	})
 	return func(ctx context.Context) warning.Findings {
 		if info, err := fs.Stat(root, findingsFile[1:]); err == nil &&
 			time.Since(info.ModTime()).Abs() < findingsMaxAge {
@@ -68,13 +70,34 @@ func forNode(root fs.FS, file string) appliance.Check {
 				return l.Findings
 			}
 		}
-		all := recheck(ctx, file)
+		all := ownCheck(ctx)
 		if _, err := readFirewall(root); errors.Is(err, fs.ErrPermission) && time.Since(began) >= findingsMaxAge {
 			all.Machine = append(all.Machine, warning.Finding{About: "host",
 				Summary: "the firewall of Proxmox is not checked, because the node may not read its files",
 				Todo:    "start the timer that reads them", Command: "systemctl restart pmsapp-check.timer"})
 		}
 		return all
+	}
+}
+
+// soundFor is how long a machine without findings is not checked again. It is the period of pmsapp-check.timer.
+const soundFor = 20 * time.Second
+
+// pausingWhileSound spares an idle node most of its reads of /etc and /sys. The end of a problem still shows at once.
+func pausingWhileSound(check appliance.Check) appliance.Check {
+	var due time.Time
+
+	return func(ctx context.Context) warning.Findings {
+		if time.Now().Before(due) {
+			return warning.Findings{}
+		}
+
+		found := check(ctx)
+		if len(found.Firewall)+len(found.Machine)+len(found.StateFlushes) == 0 {
+			due = time.Now().Add(soundFor)
+		}
+
+		return found
 	}
 }
 

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"context"
 	"io/fs"
 	"net/netip"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 	"github.com/pmsapp/pmsapp/nfs"
 )
@@ -71,6 +73,32 @@ func TestSavedFindings(t *testing.T) {
 			strings.Contains(got.Machine[0].Summary, "secret") || !strings.Contains(got.Machine[1].Command, "timer") {
 			t.Error("old:", got)
 		}
+	})
+}
+
+func TestOnlyASoundMachineIsCheckedLessOften(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var present warning.Findings
+		check := pausingWhileSound(func(context.Context) warning.Findings { return present })
+
+		expect := func(when string, want int) {
+			t.Helper()
+
+			if got := check(t.Context()).Machine; len(got) != want {
+				t.Errorf("%s: expected %d findings, got %v", when, want, got)
+			}
+		}
+
+		expect("at the start", 0)
+
+		present.Machine = []warning.Finding{{About: "file"}}
+		expect("just after a check without findings", 0)
+
+		time.Sleep(soundFor)
+		expect("after the pause", 1)
+
+		present.Machine = nil
+		expect("just after the repair", 0)
 	})
 }
 

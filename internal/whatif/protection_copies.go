@@ -73,6 +73,8 @@ type Move struct {
 	IsDrop   bool // the replicas get no successors
 }
 
+func (m Move) concerns(v catalog.Volume) bool { return m.Volume.IsZero() || m.Volume == v.ID }
+
 func contains(scope, at catalog.Place) bool {
 	return (scope.Node.IsZero() || scope.Node == at.Node) && (scope.Pool.IsZero() || scope.Pool == at.Pool)
 }
@@ -81,9 +83,21 @@ func contains(scope, at catalog.Place) bool {
 func (p Protection) Exposed(m Move) (volumes []string) {
 	for v := range p.State.VisibleVolumes() {
 		at := catalog.PlaceOn(v.InSync, m.From.Node)
-		isMoved := (m.Volume.IsZero() || m.Volume == v.ID) && contains(m.From, at) && !v.Leaves(at.Node)
+		isMoved := m.concerns(v) && contains(m.From, at) && !v.Leaves(at.Node)
 
 		if isMoved && !p.Facts.IsInMemory(at.Pool) && p.DurableCopies(v) <= 2 && (m.IsDrop || p.endsInMemory(v, m)) {
+			volumes = append(volumes, v.Name)
+		}
+	}
+
+	return volumes
+}
+
+// LeftOver names the volumes whose replicas the target node of a move cannot take, because it has one already.
+func (p Protection) LeftOver(m Move) (volumes []string) {
+	for v := range p.State.VisibleVolumes() {
+		isOnBoth := catalog.HasNode(v.Replicas, m.From.Node) && catalog.HasNode(v.Replicas, m.To.Node)
+		if isOnBoth && !v.Leaves(m.From.Node) {
 			volumes = append(volumes, v.Name)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
 // NodeSettings has the settings of a node that may come from its configuration file.
@@ -116,4 +117,23 @@ func (p Protection) ReductionsWithout(n, successor catalog.Node) []Reduction {
 	c.add(losesUPS, "", "%s would have no UPS, because only the file of %s names %s", successor.Name, n.Name, own.UPS)
 
 	return c.found
+}
+
+// compareUPS finds the nodes that stay, and lose their UPS. Going back to the files counts, because they may name none.
+func (c *comparison) compareUPS() {
+	var names []string
+
+	for _, n := range c.after.State.NodesByName() {
+		was, wasSet := c.before.State.Overrides.UPS[n.Name]
+		is, isSet := c.after.State.Overrides.UPS[n.Name]
+		overridesFile := isSet && !wasSet
+
+		if is.Name == "" && (was.Name != "" || (overridesFile && c.before.Facts.Settings(n).UPS != "")) {
+			names = append(names, n.Name)
+		}
+	}
+
+	if len(names) > 0 {
+		c.add(true, "", "without a UPS, %s would not shut down when the battery is low", humanize.Names(names))
+	}
 }

@@ -58,6 +58,7 @@ func (p Protection) Reductions(after *catalog.State) []Reduction {
 	c.compareRules()
 	c.compareReceivers()
 	c.compareHeartbeat()
+	c.compareUPS()
 
 	return c.found
 }

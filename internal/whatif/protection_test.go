@@ -403,3 +403,42 @@ func TestRemovingAReceiverIsAReductionAlthoughAnotherOneDelivers(t *testing.T) {
 		t.Errorf("expected the removal of ops as the only reduction, got %+v", got)
 	}
 }
+
+func TestSuccessorCannotTakeASecondReplica(t *testing.T) {
+	p := newOffice().protection()
+
+	for successor, want := range map[byte][]string{2: {"vm1"}, 3: nil} {
+		if got := p.LeftOver(Move{From: placeOn(1), To: placeOn(successor)}); !slices.Equal(got, want) {
+			t.Errorf("expected node%d to leave %q over, got %q", successor, want, got)
+		}
+	}
+}
+
+func TestLossOfAUPSIsAReduction(t *testing.T) {
+	set, off := map[string]catalog.UPS{"node1": {Name: "ups@nas"}}, map[string]catalog.UPS{"node1": {}}
+
+	for name, c := range map[string]struct {
+		inEffect      string
+		before, after map[string]catalog.UPS
+		want          int
+	}{
+		"switched off":                  {"ups@nas", set, off, 1},
+		"left to the file":              {"ups@nas", set, nil, 1},
+		"that of the file switched off": {"ups@nas", nil, off, 1},
+		"that of the file stays":        {"ups@nas", nil, nil, 0},
+		"that of the file replaced":     {"old@nas", nil, set, 0},
+		"there was none":                {"", nil, off, 0},
+		"none left to the file":         {"", off, nil, 0},
+	} {
+		o := newOffice()
+		o.settings, o.Overrides.UPS = map[string]NodeSettings{"node1": {UPS: c.inEffect}}, c.before
+		p := o.protection()
+
+		after := *p.State
+		after.Overrides.UPS = c.after
+
+		if got := p.Reductions(&after); len(got) != c.want {
+			t.Errorf("%s: expected %d reductions, got %+v", name, c.want, got)
+		}
+	}
+}

@@ -1,6 +1,10 @@
 package whatif
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
 
 // Step is a state through which a failure or a call takes the cluster: some nodes stop serving.
 type Step struct {
@@ -18,6 +22,15 @@ type Step struct {
 // Stop is the step in which some nodes fail, or are shut down for a while.
 func Stop(nodes ...string) Step { return Step{nodes: nodes} }
 
+// RollingRestart returns the steps in which all nodes restart, one after the other.
+func RollingRestart(st *catalog.State) (steps []Step) {
+	for _, n := range st.NodesByName() {
+		steps = append(steps, Stop(n.Name))
+	}
+
+	return steps
+}
+
 // HandOver is the step in which a node goes on running, but neither leads nor serves. The successor may be empty.
 func HandOver(node, successor string) Step {
 	return Step{nodes: []string{node}, keepsRunning: true, successor: successor}
@@ -27,6 +40,31 @@ func HandOver(node, successor string) Step {
 // serves them. It needs no replica of its own for that, so nothing changes if the node leads.
 func Recall(node string, volumes ...string) Step {
 	return Step{nodes: []string{node}, keepsRunning: true, isRecall: true, volumes: volumes}
+}
+
+// Recalls returns a step for each move that takes replicas from the node that serves their volumes. The replicas of a
+// pool go to other nodes if they can, unless the move names another pool of the same node.
+func Recalls(st *catalog.State, moves []Move) (steps []Step) {
+	for _, m := range moves {
+		from := m.From.Node
+		if m.To.Node == from && !m.To.Pool.IsZero() {
+			continue
+		}
+
+		var volumes []string
+		for _, v := range st.Volumes {
+			isInPool := m.From.Pool.IsZero() || slices.Contains(v.Replicas, m.From)
+			if v.ServedBy == from && isInPool && m.concerns(v) {
+				volumes = append(volumes, v.Name)
+			}
+		}
+
+		if len(volumes) > 0 {
+			steps = append(steps, Recall(st.NodeName(from), volumes...))
+		}
+	}
+
+	return steps
 }
 
 // Removal is the step in which a node leaves the cluster.

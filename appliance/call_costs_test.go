@@ -74,6 +74,7 @@ func TestCallsAllocateLittleForEachVolume(t *testing.T) {
 type ownNode struct {
 	t              *testing.T
 	address, token string
+	pool           string
 	client         *http.Client
 }
 
@@ -114,11 +115,19 @@ func serveNode(t *testing.T) *ownNode {
 	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	t.Cleanup(transport.CloseIdleConnections)
 
-	return &ownNode{t, cfg.Address.API, strings.TrimSpace(string(token)), &http.Client{Transport: transport}}
+	return &ownNode{t, cfg.Address.API, strings.TrimSpace(string(token)), dir + "/pool",
+		&http.Client{Transport: transport}}
 }
 
 // send makes a call such as "GET /v1/status", and returns its status. That is 0 if the node has not answered.
 func (n *ownNode) send(call, body string) int {
+	status, _ := n.exchange(call, body)
+
+	return status
+}
+
+// exchange is like send, and also returns the answer to a call with a body.
+func (n *ownNode) exchange(call, body string) (status int, answer []byte) {
 	method, path, _ := strings.Cut(call, " ")
 
 	request, err := http.NewRequest(method, "https://"+n.address+path, strings.NewReader(body))
@@ -131,13 +140,17 @@ func (n *ownNode) send(call, body string) int {
 
 	response, err := n.client.Do(request)
 	if err != nil {
-		return 0
+		return 0, nil
 	}
 	defer response.Body.Close()
 
-	_, _ = io.Copy(io.Discard, response.Body)
+	if body == "" { // A long list must not count as the node's allocations.
+		_, _ = io.Copy(io.Discard, response.Body)
+	} else {
+		answer, _ = io.ReadAll(response.Body)
+	}
 
-	return response.StatusCode
+	return response.StatusCode, answer
 }
 
 // createVolumes repeats each call for a while, because the node may still be starting.

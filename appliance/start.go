@@ -338,7 +338,7 @@ func (n *node) openAdmin(context.Context) (err error) {
 	n.connectSubjects()
 
 	n.api = api.NewServer(api.ServerConfig{Node: n.admin, Accounts: n.accounts, Bindings: n.registry.Bindings(),
-		Guards: append(n.admin.Guards(), n.registry.Guards()...), AdminToken: n.adminDigest,
+		Guards: n.registry.Guards(), AdminToken: n.adminDigest,
 		Waits: n.refuseBelowFloor, Log: n.log})
 	n.api.ConfirmRefusals(n.cluster.VerifyLeader)
 	n.api.AuditTo(n.auditLog)

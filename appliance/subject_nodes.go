@@ -42,7 +42,7 @@ func (n *node) connectNodes() {
 		Machine:       updates.Appliance{Root: "/", State: n.cfg.State},
 		InMaintenance: func() bool { return n.cluster.State().InMaintenance(n.cluster.Self()) }})
 	n.updates = updates.New(updates.Config{Leads: base.Leading(n.cluster), Status: n.admin,
-		Maintenance: n.maintenance, Send: n.sendUpdateOrder})
+		Maintenance: n.maintenance, Send: n.sendUpdateOrder, Judge: n.requests.Judge})
 
 	n.nodes = nodes.New(nodes.Config{
 		Name:        n.cfg.Name,

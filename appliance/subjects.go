@@ -92,7 +92,7 @@ func (n *node) connectSubjects() {
 
 	n.finder = lookup.Finder{Cluster: n.cluster, Controller: n.controller}
 	n.requests = requests.Proposer{Cluster: n.cluster, Settle: n.views.Settle, Harms: n.admin.HarmsOf,
-		Facts: n.admin.ProtectionFacts}
+		RefusePlan: n.admin.RefusePlan, Facts: n.admin.ProtectionFacts}
 	n.settings = &settings.Calls{Requests: n.requests}
 	n.catalogBackups = n.newCatalogBackups()
 

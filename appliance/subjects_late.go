@@ -3,6 +3,7 @@ package appliance
 import (
 	"context"
 
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/hosts/singlepath"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -58,6 +59,7 @@ func (n *node) recordOpener(v ids.Volume, fence uint64, o targets.Opener, done f
 	n.luns.RecordOpener(v, fence, o, done)
 }
 
+// removeNode is the last step of a replacement, which was judged as a whole.
 func (n *node) removeNode(ctx context.Context, request, name string) error {
-	return n.nodes.RemoveNode(ctx, request, name)
+	return n.nodes.RemoveNode(api.AcceptingHarms(ctx), request, name, api.RemoveNodeQuery{KeepAdminToken: true})
 }

@@ -23,19 +23,10 @@ func (b *Backend) ownPathHistory(_ context.Context, q targets.PathQuery) (target
 	return b.Targets.PathHistory(q), nil
 }
 
-func (b *Backend) harmsOfRollback(ctx context.Context, in api.Input[api.None, api.RollbackRequest]) []api.Harm {
-	if in.Body.DryRun {
-		return nil
-	}
-
-	return b.harmsToMultipath(ctx, in.Name)
-}
-
 // harmsToMultipath names the hosts whose multipath devices would write on after a volume's content has gone back. No
 // fence stops these, because their next sessions look like those of a host that has booted.
-func (b *Backend) harmsToMultipath(ctx context.Context, volume string) []api.Harm {
-	v, err := b.Finder.VolumeNamed(volume)
-	if err != nil || v.Share || api.Accepts(ctx, api.CutsHost) {
+func (b *Backend) harmsToMultipath(ctx context.Context, v catalog.Volume) []api.Harm {
+	if v.Share || api.Accepts(ctx, api.CutsHost) {
 		return nil
 	}
 

@@ -3,16 +3,22 @@ package admin
 import (
 	"context"
 
-	"github.com/pmsapp/pmsapp/appliance/admin/luns"
 	"github.com/pmsapp/pmsapp/appliance/admin/shareadmin"
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/change/harms"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/whatif/rehearsal"
 )
 
 // These guards judge the access to a volume that an earlier step of a site's file is still to create.
+
+func (b *Backend) registerFileGuards(r *subject.Registry) {
+	r.AddGuards(
+		api.NewGuard(api.ExportLUNEndpoint, b.harmsOfPlannedExport),
+		api.NewGuard(api.ExportShareEndpoint, b.harmsOfPlannedRule),
+	)
+}
 
 func (b *Backend) isPlanned(ctx context.Context, volume string) bool {
 	_, exists := b.Cluster.State().VolumeNamed(volume)
@@ -25,12 +31,7 @@ func (b *Backend) harmsOfPlannedExport(ctx context.Context, in api.Input[api.Non
 		return nil
 	}
 
-	e, err := luns.ChangedExport(b.Cluster.State(), ids.Volume{}, in.Body)
-	if err != nil {
-		return nil
-	}
-
-	return b.LUNs.HarmsOfNewExport(ctx, in.Body.Volume, e)
+	return b.harmsOfNewExport(ctx, in.Body)
 }
 
 func (b *Backend) harmsOfPlannedRule(ctx context.Context, in api.Input[api.None, api.NewShareRule]) []api.Harm {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
+	"github.com/pmsapp/pmsapp/appliance/change/requests"
 )
 
 func (b *Backend) registerKeptBlocks(r *subject.Registry) {
@@ -18,6 +19,13 @@ func (b *Backend) TakeKeptBlocks(ctx context.Context, _, name string, _ api.Take
 		return api.TakenBlocks{}, err
 	}
 
+	// The blocks of a share may have belonged to other files when the replica left.
+	text := "whoever may read the affected files could find former data of any other file of " + v.Name + " in them"
+	plan := requests.Plan{Harms: requests.HarmIf(v.Share, api.WidensAccess, text, v.Name)}
+	if err := b.Requests.Judge(ctx, plan); err != nil {
+		return api.TakenBlocks{}, err
+	}
+
 	if err := v.CheckActive(); err != nil { // Only its pair may write to a standby volume.
 		return api.TakenBlocks{}, err
 	}
@@ -25,12 +33,4 @@ func (b *Backend) TakeKeptBlocks(ctx context.Context, _, name string, _ api.Take
 	taken, err := b.Corruption.TakeKept(ctx, v.ID)
 
 	return api.TakenBlocks{Bytes: taken}, err
-}
-
-// harmsOfKeptBlocks refuses a share, whose blocks may have belonged to other files when the replica left.
-func (b *Backend) harmsOfKeptBlocks(_ context.Context, in api.Input[api.None, api.TakeBlocks]) []api.Harm {
-	v, err := b.Finder.ShareNamed(in.Name)
-	text := "whoever may read the affected files could find former data of any other file of " + v.Name + " in them"
-
-	return harmIf(err == nil, api.WidensAccess, text, v.Name)
 }

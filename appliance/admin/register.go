@@ -15,5 +15,6 @@ func (b *Backend) Register(r *subject.Registry) {
 	b.registerWarningMute(r)
 	b.registerKeptBlocks(r)
 	b.registerWhatIf(r)
+	b.registerFileGuards(r)
 	b.registerRPC(r)
 }

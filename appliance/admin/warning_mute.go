@@ -47,7 +47,7 @@ func (b *Backend) MuteWarning(ctx context.Context, request, kind string, m api.M
 
 	commands := catalog.Batch{catalog.SetMutes{Mutes: mutes}}
 	if !m.End {
-		harms := harmIf(first.Kind.IsAboutBackups(), api.ReducesProtection,
+		harms := requests.HarmIf(first.Kind.IsAboutBackups(), api.ReducesProtection,
 			"monitoring would no longer fail for this: "+first.Text)
 		if err := api.RefuseHarms(ctx, harms...); err != nil {
 			return api.Muted{}, err

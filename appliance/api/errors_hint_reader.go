@@ -8,16 +8,14 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api/hints"
 )
 
-type pageKey struct{}
-
 // FromPage marks a request as coming from the web interface, whose users cannot give the options of the command line.
 func FromPage(r *http.Request) *http.Request {
-	return r.WithContext(context.WithValue(r.Context(), pageKey{}, true))
+	return r.WithContext(AmendCall(r.Context(), func(c *ServerCall) { c.isFromPage = true }))
 }
 
 // readerOf returns which kind of user (hints.Reader) will read the errors of the API call that ctx belongs to.
 func (s *Server) readerOf(ctx context.Context) (r hints.Reader) {
-	r.NoOptions, _ = ctx.Value(pageKey{}).(bool)
+	r.NoOptions = ServerCallOf(ctx).isFromPage
 	switch who := CallerOf(ctx); {
 	case who.IsPlugin():
 		return hints.Reader{NoOptions: true, Runs: hints.None}

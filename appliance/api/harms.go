@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"net/http"
 	"slices"
 	"strings"
 )
@@ -70,8 +69,6 @@ func joinKinds(kinds []HarmKind) string {
 	return strings.Join(names, ",")
 }
 
-type unacceptedKey struct{}
-
 // WithAcceptance notes in the context of a call which kinds of harm it has not accepted. Plugins and standby sites
 // accept all by their roles, which confine them to what is their own, and they have nobody to ask. It is internal to
 // the daemon.
@@ -91,19 +88,22 @@ func WithAcceptance(ctx context.Context, header string) (context.Context, error)
 		unaccepted = slices.DeleteFunc(unaccepted, func(kind HarmKind) bool { return kind != EmptyVolume })
 	}
 
-	return context.WithValue(ctx, unacceptedKey{}, unaccepted), nil
+	return AmendCall(ctx, func(c *ServerCall) { c.unaccepted = unaccepted }), nil
 }
 
 // AcceptingHarms returns a context in which no harm is refused. It is internal to the daemon.
 func AcceptingHarms(ctx context.Context) context.Context {
-	return context.WithValue(ctx, unacceptedKey{}, nil)
+	return AmendCall(ctx, func(c *ServerCall) { c.unaccepted = nil })
 }
 
 // Accepts tells whether the call of ctx accepts a kind of harm. What the cluster does by itself accepts all.
 func Accepts(ctx context.Context, kind HarmKind) bool {
-	unaccepted, _ := ctx.Value(unacceptedKey{}).([]HarmKind)
+	return !slices.Contains(ServerCallOf(ctx).unaccepted, kind)
+}
 
-	return !slices.Contains(unaccepted, kind)
+// AcceptsAll tells whether the call of ctx accepts all of HarmKinds. It is internal to the daemon.
+func AcceptsAll(ctx context.Context) bool {
+	return !slices.ContainsFunc(HarmKinds(), func(kind HarmKind) bool { return !Accepts(ctx, kind) })
 }
 
 // acceptedKinds returns the kinds of harm that the call of ctx accepts.
@@ -142,66 +142,36 @@ func RefusalOf(harms []Harm) *Error {
 	return refusal
 }
 
-// acceptsAll tells whether the call of ctx accepts each harm that it can do.
-func acceptsAll(ctx context.Context) bool {
-	kinds := HarmKinds()
-	if _, isStep := FileStepOf(ctx); isStep {
-		kinds = allHarmKinds()
+// JoinRefusals returns one refusal with the facts of the first, and the texts, hints and harms of both. Either may be
+// nil. If one is no conflict, it is returned alone. JoinRefusals is internal to the daemon.
+func JoinRefusals(first, second error) error {
+	switch {
+	case second == nil:
+		return first
+	case first == nil:
+		return second
 	}
 
-	return !slices.ContainsFunc(kinds, func(kind HarmKind) bool { return !Accepts(ctx, kind) })
-}
+	both, other := *asError(first), asError(second)
 
-// Guard works out the harms of a call before its handler runs. It is internal to the daemon.
-type Guard struct {
-	binding  Binding
-	isChoice bool // see NewChoiceGuard
-}
-
-// NewGuard returns the Guard of an endpoint. The function harms changes nothing. If the handler is going to refuse the
-// call anyway, it returns no harm. NewGuard is internal to the daemon.
-func NewGuard[H, Q, B, A any](e endpoint[H, Q, B, A], harms func(context.Context, Input[Q, B]) []Harm) Guard {
-	check := func(ctx context.Context, in Input[Q, B]) error { return RefuseHarms(ctx, harms(ctx, in)...) }
-
-	r := row(e)
-	r.adapt = nil
-
-	return Guard{binding: newBinding(r, check, (*Q)(nil), (*B)(nil), (*A)(nil))}
-}
-
-// guarded returns the handler of a call, behind its guards. They are skipped for a call that accepts everything, so
-// nothing that they wait for can delay it.
-func (s *Server) guarded(c call, guards []Guard) handler {
-	var checks, choices []handler
-	for _, g := range guards {
-		switch {
-		case g.binding.row.pattern != c.pattern:
-		case g.isChoice:
-			choices = append(choices, g.binding.call(s).do)
-		default:
-			checks = append(checks, g.binding.call(s).do)
-		}
+	switch {
+	case !errors.Is(&both, ErrConflict):
+		return first
+	case !errors.Is(other, ErrConflict):
+		return second
 	}
 
-	if len(choices) > 0 {
-		return behindChoices(c.do, choices, checks)
+	if both.revealed != "" {
+		both.revealed += "; also, " + other.Message
 	}
 
-	if len(checks) == 0 {
-		return c.do
+	if both.Hint != "" && other.Hint != "" {
+		both.Hint += "; also, "
 	}
 
-	return func(ctx context.Context, r *http.Request, request string, body []byte) (any, error) {
-		if acceptsAll(ctx) {
-			return c.do(ctx, r, request, body)
-		}
+	both.Message += "; also, " + other.Message
+	both.Hint += other.Hint
+	both.Harms = slices.Concat(both.Harms, other.Harms)
 
-		for _, check := range checks {
-			if _, err := check(ctx, r, request, body); err != nil {
-				return nil, err
-			}
-		}
-
-		return c.do(ctx, r, request, body)
-	}
+	return &both
 }

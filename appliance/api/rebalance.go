@@ -37,4 +37,6 @@ var RebalanceEndpoint = post[Rebalance, Rebalance](row{
 	does:   "checks these moves of replicas together, and begins them",
 	client: "Rebalance",
 	audit:  []string{"began to rebalance the pools"},
+
+	mayBeRehearsed: always,
 })

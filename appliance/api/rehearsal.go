@@ -31,6 +31,8 @@ type Verdict struct {
 var postRehearsal = post[RehearsedCall, Verdict](row{
 	pattern: "POST /v1/rehearsal", at: leader, may: reader, names: "-",
 	does: "shows the harms and the refusal that another call would meet, and changes nothing",
+
+	isUnlogged: true,
 })
 
 // RehearseCall has the leader judge another call. It changes nothing.

@@ -10,15 +10,10 @@ import (
 	"sync"
 )
 
-type askedKey struct{}
-
 // Asked returns a canonical form of the current API call: its method, path, query and body. A retry yields the same
 // bytes, even if the keys of its body come in another order, and any other call yields different bytes. The bytes may
 // contain secrets. The result is nil if ctx does not belong to an API call.
-func Asked(ctx context.Context) []byte {
-	b, _ := ctx.Value(askedKey{}).([]byte)
-	return b
-}
+func Asked(ctx context.Context) []byte { return ServerCallOf(ctx).asked }
 
 // requestDigest returns the canonical form of a request (see Asked): its method, path, query and body, with sorted
 // keys. It includes all keys that the client sent, even those that this release does not know. The reason is that a

@@ -26,6 +26,8 @@ var SetRoomEndpoint = postTo[NodeRoom, NodeRoom](row{
 	client:   "SetRoom",
 	audit:    []string{"set the room of {name} to {.room}"},
 	commands: []string{"node set"},
+
+	mayBeRehearsed: always,
 })
 
 var ClearRoomEndpoint = act(row{
@@ -33,4 +35,6 @@ var ClearRoomEndpoint = act(row{
 	does:   "clears the room of a node",
 	client: "ClearRoom",
 	audit:  []string{"cleared the room of {name}"},
+
+	mayBeRehearsed: always,
 })

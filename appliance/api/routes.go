@@ -24,6 +24,8 @@ var RemoveNodeEndpoint = declareAction[RemoveNodeQuery, None](row{
 		"removed the node {name}",
 	},
 	commands: []string{"node remove"},
+
+	mayBeRehearsed: always, mayLoseQuorum: true,
 })
 
 var AddPoolEndpoint = post[NewPool, Pool](row{
@@ -38,6 +40,8 @@ var TransferEndpoint = declareAction[None, Transfer](row{
 	pattern: "POST /v1/leader/transfer", at: leaderAnyway, may: operator, names: "-",
 	does:  "hands the leadership over",
 	audit: []string{"handed the leadership over to {.to}", "handed the leadership over"},
+
+	mayBeRehearsed: always,
 })
 
 var ShutdownClusterEndpoint = declare[None, None, Ended](row{
@@ -45,6 +49,8 @@ var ShutdownClusterEndpoint = declare[None, None, Ended](row{
 	does:     "closes all volumes and stops all nodes",
 	audit:    []string{"shut the cluster down"},
 	commands: []string{"cluster shutdown"},
+
+	mayBeRehearsed: always, mayLoseQuorum: true,
 })
 
 // StatusQuery is the query of GET /v1/status.
@@ -67,12 +73,16 @@ var CreateVolumeEndpoint = post[NewVolume, Volume](row{
 	does:   "makes a volume",
 	client: "CreateVolume",
 	audit:  []string{"created the volume {.name}"},
+
+	mayBeRehearsed: always,
 })
 
 var DeleteVolumeEndpoint = declare[DeleteVolumeQuery, None, Ended](row{
 	pattern: "DELETE /v1/volumes/{name}", at: leader, may: operator, names: "{name}",
 	does:  "deletes a volume that is not exported, or ends its exports, too",
 	audit: []string{".purge=true: purged the volume {name}", "deleted the volume {name}"},
+
+	mayBeRehearsed: always, destroysData: always,
 })
 
 var ResizeVolumeEndpoint = postTo[NewSize, Volume](row{
@@ -80,6 +90,8 @@ var ResizeVolumeEndpoint = postTo[NewSize, Volume](row{
 	does:   "makes a volume larger",
 	client: "ResizeVolume",
 	audit:  []string{"resized {name} to {.size}"},
+
+	mayBeRehearsed: always,
 })
 
 var SetDurabilityEndpoint = postTo[NewDurability, Volume](row{

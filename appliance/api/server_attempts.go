@@ -29,8 +29,6 @@ type attempt struct {
 	answer      any
 }
 
-type attemptKey struct{}
-
 // runningAttempts has the attempts that this node is executing.
 type runningAttempts struct{ byKey sync.Map }
 
@@ -86,7 +84,8 @@ func (s *Server) oneAttemptAtATime(c call) handler {
 			defer cancel()
 		}
 
-		mine.answer, err = c.do(context.WithValue(ctx, attemptKey{}, mine), r, request, body)
+		ctx = AmendCall(ctx, func(call *ServerCall) { call.attempt = mine })
+		mine.answer, err = c.do(ctx, r, request, body)
 		mine.isSucceeded = err == nil
 
 		return mine.answer, err
@@ -94,7 +93,7 @@ func (s *Server) oneAttemptAtATime(c call) handler {
 }
 
 // isChange reports whether a call changes something, and is no step of an upload.
-func (c call) isChange() bool { return c.method() != http.MethodGet && !c.isTransferStep() }
+func (c call) isChange() bool { return c.method() != http.MethodGet && !c.isTransferStep }
 
 // outliveClient returns a context that goes on after the client has given up, as long as this node leads. Otherwise a
 // handler would return while its command is still under way, and a repetition would not find it.
@@ -119,7 +118,7 @@ func (s *Server) waitingWhileBusy(c call) handler {
 	}
 
 	return func(ctx context.Context, r *http.Request, request string, body []byte) (any, error) {
-		waiting, cancel := context.WithTimeout(ctx.Value(attemptKey{}).(*attempt).client, busyWait)
+		waiting, cancel := context.WithTimeout(ServerCallOf(ctx).attempt.client, busyWait)
 		defer cancel()
 
 		for pause := minBusyPause; ; pause = min(2*pause, maxBusyPause) {

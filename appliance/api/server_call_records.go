@@ -26,70 +26,31 @@ type CallRecords interface {
 // RecordCalls sets the keeper of the records. It must be called before the server is used.
 func (s *Server) RecordCalls(records CallRecords) { s.records = records }
 
-// destruction says what a call destroys.
-type destruction int
-
-const (
-	destroysNothing destruction = iota
-	// destroysSetup is for access and settings. At the limit of records such a call runs without one, because it must
-	// always be possible to lock a host out.
-	destroysSetup
-	destroysData
-)
-
-// destroys classifies a call that the leader executes. Any DELETE of an operator or an admin destroys something.
-func (c call) destroys(body []byte) destruction {
-	switch c.pattern {
-	case DeleteVolumeEndpoint.pattern, DeleteShareEndpoint.pattern, PurgeVolumeEndpoint.pattern,
-		DeleteSnapshotEndpoint.pattern, DeleteFileEndpoint.pattern, RenameFileEndpoint.pattern,
-		RestoreSnapshotEndpoint.pattern, RestoreBackupFilesEndpoint.pattern, DeleteBackupEndpoint.pattern,
-		DeleteGoneBackupsEndpoint.pattern, DeleteRecoveryPointEndpoint.pattern, RemoveReplicaEndpoint.pattern,
-		DeleteLeftoverEndpoint.pattern, RemovePoolEndpoint.pattern, ReplacePoolEndpoint.pattern,
-		ReplaceNodeEndpoint.pattern, ForceVolumeEndpoint.pattern, RejoinNodeEndpoint.pattern,
-		PromoteSiteEndpoint.pattern:
-		return destroysData
-	case EndShareRulesEndpoint.pattern, WithdrawVolumeEndpoint.pattern, DemoteSiteEndpoint.pattern:
-		return destroysSetup
-	case CreateCloneEndpoint.pattern:
-		var n NewClone
-		if decode(body, &n) == nil && n.Replace {
-			return destroysData
-		}
-	}
-
-	if c.method() == http.MethodDelete && c.may >= operator {
-		return destroysSetup
-	}
-
-	return destroysNothing
+// destroys tells whether a call destroys anything. Any DELETE of an operator or an admin does.
+func (c call) destroys(body []byte) bool {
+	return c.destroysData.holds(body) || c.destroysSetup || (c.method() == http.MethodDelete && c.may >= operator)
 }
-
-type recordedKey struct{}
 
 // RecordedKey returns the Idempotency-Key of the call that ctx belongs to, if the call has to be recorded.
-func RecordedKey(ctx context.Context) string {
-	key, _ := ctx.Value(recordedKey{}).(string)
-	return key
-}
+func RecordedKey(ctx context.Context) string { return ServerCallOf(ctx).recordedKey }
 
 // withCallRecord wraps the handler of a call, so that it does not run again once a call that destroys something is
-// done.
+// done. It also notes the canonical form of each call, by which a repetition is known (Asked).
 func (s *Server) withCallRecord(c call) handler {
 	return func(ctx context.Context, r *http.Request, request string, body []byte) (any, error) {
-		destroys := c.destroys(body)
-		if s.records == nil || destroys == destroysNothing {
+		ctx = AmendCall(ctx, func(call *ServerCall) { call.asked = c.requestDigest(r, body) })
+		if s.records == nil || !c.destroys(body) {
 			return c.do(ctx, r, request, body)
 		}
 
-		ctx = context.WithValue(ctx, askedKey{}, c.requestDigest(r, body))
 		isDone, err := s.records.IsDone(ctx, request)
 		if isDone {
 			return c.doneAnswer(), nil
 		}
 
 		if limit := s.records.MayRecord(ctx, request); limit == nil {
-			ctx = context.WithValue(ctx, recordedKey{}, request)
-		} else if destroys == destroysData {
+			ctx = AmendCall(ctx, func(call *ServerCall) { call.recordedKey = request })
+		} else if c.destroysData.holds(body) { // It must always be possible to lock a host out.
 			err = cmp.Or(err, limit)
 		}
 

@@ -11,7 +11,7 @@ type ServerConfig struct {
 	Node     ServerNode
 	Accounts ServerAccounts
 	Bindings []Binding // the calls that the server answers
-	Guards   []Guard   // they work out the harms of calls before these are carried out
+	Guards   []Guard   // they run before the handlers, for the steps of a site's file
 	// AdminToken returns the SHA-256 digest of the admin token that is valid now.
 	AdminToken func() [sha256.Size]byte
 	// Waits returns an error while the node waits for an upgrade of its catalog. The server then forwards nothing, and

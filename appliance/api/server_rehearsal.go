@@ -12,38 +12,6 @@ import (
 
 // This file answers POST /v1/rehearsal. docs/adr/rehearsals.md says why that changes nothing.
 
-// mayBeRehearsed tells whether the handler of a call has no effect before it meets rehearsal.Stop. The handlers of all
-// other calls never run in a rehearsal.
-func (c call) mayBeRehearsed(body []byte) bool {
-	switch c.pattern {
-	case SetSpaceEndpoint.pattern, SetRulesEndpoint.pattern, SetThrottleEndpoint.pattern, SetBesideEndpoint.pattern,
-		RequireSecondFactorEndpoint.pattern, SetEncryptionEndpoint.pattern, SetGuestCompressionEndpoint.pattern,
-		SetNFSEndpoint.pattern, SetClusterNameEndpoint.pattern, RemoveClusterNameEndpoint.pattern,
-		SetTunablesEndpoint.pattern, SetRoomEndpoint.pattern, ClearRoomEndpoint.pattern, RemoveUPSEndpoint.pattern,
-		SetHeartbeatEndpoint.pattern, RemoveHeartbeatEndpoint.pattern, RemoveCatalogCopiesEndpoint.pattern,
-		AddReceiverEndpoint.pattern, RemoveReceiverEndpoint.pattern,
-		AddUserEndpoint.pattern, SetRoleEndpoint.pattern, RemoveUserEndpoint.pattern,
-		CreateScheduleEndpoint.pattern, SetScheduleEndpoint.pattern, DeleteScheduleEndpoint.pattern,
-		SetGroupMemberEndpoint.pattern, RemoveGroupMemberEndpoint.pattern, AddHostEndpoint.pattern,
-		SetHostLoginEndpoint.pattern, SetPathsEndpoint.pattern, PlaceHostEndpoint.pattern, RemoveHostEndpoint.pattern,
-		CreateVolumeEndpoint.pattern, ResizeVolumeEndpoint.pattern, SetVolumeEndpoint.pattern,
-		ExportLUNEndpoint.pattern, UnexportLUNEndpoint.pattern, MapLUNEndpoint.pattern, UnmapLUNEndpoint.pattern,
-		CreateShareEndpoint.pattern, SetShareOwnerEndpoint.pattern, ExportShareEndpoint.pattern,
-		UnexportShareEndpoint.pattern:
-		return true
-
-	case AddReplicaEndpoint.pattern: // A move is not rehearsed.
-		var r NewReplica
-		return decode(body, &r) == nil && r.Node+r.Instead+r.Pool == ""
-
-	case SetRepositoryEndpoint.pattern: // A new place or key is tried by writing there.
-		var s SetRepository
-		return decode(body, &s) == nil && s.Address+s.Node+s.Passphrase == "" && s.RepositoryKeys == RepositoryKeys{}
-	}
-
-	return false
-}
-
 // addRehearsal lets a call be rehearsed. c has the bare handler, without the audit log and the records of calls.
 func (s *Server) addRehearsal(c call, guards []Guard) {
 	if !c.isChange() || c.file != nil || c.takesBytes || c.pattern == postRehearsal.pattern {
@@ -52,8 +20,8 @@ func (s *Server) addRehearsal(c call, guards []Guard) {
 
 	bare := c
 	bare.do = func(ctx context.Context, r *http.Request, request string, body []byte) (any, error) {
-		if !c.mayBeRehearsed(body) {
-			return nil, nil
+		if !c.mayBeRehearsed.holds(body) {
+			return nil, StopUnjudged(ctx)
 		}
 
 		return c.do(ctx, r, request, body)
@@ -66,7 +34,6 @@ func (s *Server) addRehearsal(c call, guards []Guard) {
 
 		t.err = cmp.Or(c.admits(CallerOf(r.Context()), r, t.sent), c.checkEmpty(r, t.sent))
 		if t.err == nil {
-			t.isJudged = c.mayBeRehearsed(t.sent)
 			_, t.err = do(r.Context(), r, NewRequest(), t.sent)
 		}
 	})
@@ -75,16 +42,17 @@ func (s *Server) addRehearsal(c call, guards []Guard) {
 // trial is one rehearsal. It passes through an http.ServeMux, which finds the call and the wildcards of its path.
 type trial struct {
 	recorder
-	sent              []byte
-	isFound, isJudged bool
-	err               error
+	sent    []byte
+	isFound bool
+	err     error
 }
 
 // rehearse answers POST /v1/rehearsal.
 func (s *Server) rehearse(ctx context.Context, _ string, call RehearsedCall) (Verdict, error) {
-	found := &foundHarms{}
-	inner := context.WithValue(rehearsal.Begin(ctx), foundHarmsKey{}, found)
-	inner = context.WithValue(inner, unacceptedKey{}, allHarmKinds())
+	verdict := Verdict{Judged: true}
+	inner := AmendCall(rehearsal.Begin(ctx), func(c *ServerCall) {
+		c.rehearsal, c.unaccepted = &verdict, allHarmKinds()
+	})
 
 	t := &trial{recorder: recorder{header: http.Header{}}, sent: call.Body}
 
@@ -101,8 +69,8 @@ func (s *Server) rehearse(ctx context.Context, _ string, call RehearsedCall) (Ve
 		t.err = nil
 	}
 
-	verdict := Verdict{Judged: t.isJudged || t.err != nil, Harms: found.all}
-	if refusal := cmp.Or(t.err, RefuseHarms(ctx, found.all...)); refusal != nil {
+	refusal := cmp.Or(t.err, RefuseHarms(ctx, verdict.Harms...))
+	if refusal != nil {
 		verdict.Refusal = s.withFittingHint(ctx, asError(refusal))
 		if verdict.Refusal.Status >= http.StatusInternalServerError {
 			return Verdict{}, refusal
@@ -112,25 +80,30 @@ func (s *Server) rehearse(ctx context.Context, _ string, call RehearsedCall) (Ve
 	return verdict, nil
 }
 
-type foundHarmsKey struct{}
-
-// foundHarms collects the harms of a rehearsed call, which goes on as if they were accepted.
-type foundHarms struct {
-	all []Harm
-}
-
-// collectHarms notes harms if ctx belongs to a rehearsed call, and tells whether it does.
+// collectHarms notes harms if ctx belongs to a rehearsed call, which goes on as if they were accepted. It tells whether
+// that is so.
 func collectHarms(ctx context.Context, harms []Harm) bool {
-	found, isRehearsed := ctx.Value(foundHarmsKey{}).(*foundHarms)
-	if !isRehearsed {
+	verdict := ServerCallOf(ctx).rehearsal
+	if verdict == nil {
 		return false
 	}
 
 	for _, h := range harms {
-		if !slices.ContainsFunc(found.all, func(known Harm) bool { return known.Text == h.Text }) {
-			found.all = append(found.all, h)
+		if !slices.ContainsFunc(verdict.Harms, func(known Harm) bool { return known.Text == h.Text }) {
+			verdict.Harms = append(verdict.Harms, h)
 		}
 	}
 
 	return true
+}
+
+// StopUnjudged is like rehearsal.Stop, for a call that may still be refused after this point. It is internal to the
+// daemon.
+func StopUnjudged(ctx context.Context) error {
+	verdict := ServerCallOf(ctx).rehearsal
+	if verdict != nil {
+		verdict.Judged = false
+	}
+
+	return rehearsal.Stop(ctx)
 }

@@ -15,8 +15,6 @@ type TaskKeeper interface {
 	Track(ctx context.Context, call TaskCall) TrackedTasks
 	// Settle stores the results of the tasks that have ended.
 	Settle(ctx context.Context) error
-	// StandsIn reports whether this node answers for single tasks, because the leader's release cannot.
-	StandsIn() bool
 	// NameOf returns the name of what has this id, or else the id.
 	NameOf(id string) string
 }
@@ -46,15 +44,11 @@ type callTasks struct {
 	keys, ids []string
 }
 
-type (
-	callTasksKey struct{}
-	relayedKey   struct{}
-)
-
 // NoteTask says that the call of ctx has begun the task with this key, so that it answers with the task. It does
 // nothing outside of a call. Only the goroutine of the call's handler may use it.
 func NoteTask(ctx context.Context, key string) {
-	if noted, isCall := ctx.Value(callTasksKey{}).(*callTasks); isCall {
+	noted := ServerCallOf(ctx).tasks
+	if noted != nil {
 		noted.keys = append(noted.keys, key)
 	}
 }
@@ -63,7 +57,8 @@ func NoteTask(ctx context.Context, key string) {
 func (s *Server) addingTasks(c call) handler {
 	return func(ctx context.Context, r *http.Request, request string, body []byte) (any, error) {
 		noted := &callTasks{server: s}
-		answer, err := c.do(context.WithValue(ctx, callTasksKey{}, noted), r, request, body)
+		ctx = AmendCall(ctx, func(call *ServerCall) { call.tasks = noted })
+		answer, err := c.do(ctx, r, request, body)
 
 		return WithTasks(answer, noted.ids), err
 	}
@@ -91,8 +86,8 @@ func WithTasks(answer any, ids []string) any {
 // trackTasks follows each change that has succeeded. The change may have ended other tasks, and their results must be
 // stored before the same work can begin again.
 func (s *Server) trackTasks(ctx context.Context, call TaskCall) (tracked TrackedTasks) {
-	noted, isCall := ctx.Value(callTasksKey{}).(*callTasks)
-	if s.tasks == nil || !isCall || ctx.Value(relayedKey{}) != nil {
+	noted := ServerCallOf(ctx).tasks
+	if s.tasks == nil || noted == nil || ServerCallOf(ctx).isRelayed {
 		return tracked
 	}
 
@@ -104,11 +99,6 @@ func (s *Server) trackTasks(ctx context.Context, call TaskCall) (tracked Tracked
 	}
 
 	return tracked
-}
-
-// standsIn reports whether this node answers a call in the leader's place.
-func (s *Server) standsIn(c call) bool {
-	return c.pattern == GetTaskEndpoint.pattern && s.tasks != nil && s.tasks.StandsIn()
 }
 
 // auditNames returns a function that translates any id into a name.
@@ -136,9 +126,10 @@ func Relay(ctx context.Context, call Call) error {
 	by := CallerOf(ctx)
 	call.By, call.Accept = &by, joinKinds(acceptedKinds(ctx))
 
-	// The other values of ctx belong to the outer call.
-	reply := ctx.Value(callTasksKey{}).(*callTasks).server.Do(
-		context.WithValue(context.Background(), relayedKey{}, true), call)
+	// The other facts in ctx belong to the outer call.
+	inner := AmendCall(context.Background(), func(c *ServerCall) { c.isRelayed = true })
+
+	reply := ServerCallOf(ctx).tasks.server.Do(inner, call)
 	if reply.Status != http.StatusOK {
 		return decodeError(reply.Status, reply.Body)
 	}

@@ -57,6 +57,8 @@ var SetVolumeEndpoint = postTo[VolumeSettings, Volume](row{
 	does:   "changes several settings of a volume or a share: all of them, or none",
 	client: "SetVolume",
 	audit:  []string{"changed settings of {name}"},
+
+	mayBeRehearsed: always,
 })
 
 var RehearseEndpoint = dryRun[Rehearsal](row{

@@ -27,4 +27,6 @@ var AcceptFilesEndpoint = postTo[AcceptFiles, UncertainFiles](row{
 	client:   "AcceptFiles(paths)",
 	audit:    []string{"accepted uncertain files of the share {name}"},
 	commands: []string{"share accept-files"},
+
+	mayBeRehearsed: always,
 })

@@ -19,18 +19,19 @@ type FileStep struct {
 	Cluster string // the id of the cluster that the file names; empty: it names none
 }
 
-type fileStepKey struct{}
-
 // FileStepOf tells whether the call of ctx is a step of a site's file. It is internal to the daemon.
 func FileStepOf(ctx context.Context) (_ FileStep, isStep bool) {
-	step, isStep := ctx.Value(fileStepKey{}).(FileStep)
+	step := ServerCallOf(ctx).fileStep
+	if step == nil {
+		return FileStep{}, false
+	}
 
-	return step, isStep
+	return *step, true
 }
 
 // WithFileStep returns the context of a step of a site's file. It is internal to the daemon.
 func WithFileStep(ctx context.Context, step FileStep) context.Context {
-	return context.WithValue(ctx, fileStepKey{}, step)
+	return AmendCall(ctx, func(c *ServerCall) { c.fileStep = &step })
 }
 
 // withFileSteps wraps the handler of a call, and moves the mark of a step from the query to the context. Steps run one
@@ -55,6 +56,43 @@ func (s *Server) withFileSteps(c call) handler {
 				defer func() { <-s.fileTurn }()
 			case <-ctx.Done():
 				return nil, Errorf(ErrBusy, "repeat the command", "a step of another site apply is still running")
+			}
+		}
+
+		return c.do(ctx, r, request, body)
+	}
+}
+
+// Guard works out the harms that a call has only as a step of a site's file. It is internal to the daemon.
+type Guard struct{ binding Binding }
+
+// NewGuard returns the Guard of an endpoint. The function harms changes nothing. NewGuard is internal to the daemon.
+func NewGuard[H, Q, B, A any](e endpoint[H, Q, B, A], harms func(context.Context, Input[Q, B]) []Harm) Guard {
+	check := func(ctx context.Context, in Input[Q, B]) error { return RefuseHarms(ctx, harms(ctx, in)...) }
+
+	r := row(e)
+	r.adapt = nil
+
+	return Guard{newBinding(r, check, (*Q)(nil), (*B)(nil), (*A)(nil))}
+}
+
+// guarded returns the handler of a call, behind its guards.
+func (s *Server) guarded(c call, guards []Guard) handler {
+	var checks []handler
+	for _, g := range guards {
+		if g.binding.row.pattern == c.pattern {
+			checks = append(checks, g.binding.call(s).do)
+		}
+	}
+
+	if len(checks) == 0 {
+		return c.do
+	}
+
+	return func(ctx context.Context, r *http.Request, request string, body []byte) (any, error) {
+		for _, check := range checks {
+			if _, err := check(ctx, r, request, body); err != nil {
+				return nil, err
 			}
 		}
 

@@ -52,4 +52,6 @@ var SetThrottleEndpoint = post[SetThrottle, Throttle](row{
 		".paused=false: resumed resyncs and scrubs",
 		"changed the speed limit of resyncs",
 	},
+
+	mayBeRehearsed: always,
 })

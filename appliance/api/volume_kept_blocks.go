@@ -21,4 +21,6 @@ var TakeKeptBlocksEndpoint = postTo[TakeBlocks, TakenBlocks](row{
 	does:     "replaces unreadable blocks by the versions that were kept of them, which may lack later writes",
 	audit:    []string{"replaced unreadable blocks of {name} by their kept versions"},
 	commands: []string{"volume take-kept-blocks"},
+
+	mayBeRehearsed: always,
 })

@@ -1,7 +1,7 @@
 // Package change is the way from an admin's call to the catalog. "The life of a call" in docs/dev/ARCHITECTURE.md
 // follows a call through these packages:
 //
-//	requests    commits the command of a call once, however often the call is repeated
+//	requests    has a call judged, and commits its command once, however often the call is repeated
 //	harms       finds out what a change takes away from hosts and pools
 //	grants      finds out whose access a change removes
 //	memcluster  is a cluster in memory, for the tests of a subject's calls

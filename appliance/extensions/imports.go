@@ -26,6 +26,7 @@ func newImports(core appliance.Core) imports {
 	return imports{uploads.New(uploads.Config{
 		State:   core.Cluster.State,
 		Propose: core.Requests.Propose,
+		Judge:   core.Requests.Judge,
 		Creator: core.Volumes,
 		Volumes: importVolumes{volumes: core.Volumes, ledger: core.Ledger, ownMirror: core.OwnMirror},
 		Shares:  importShares{finder: core.Finder, nfs: core.NFS, ownShare: core.OwnShare},

@@ -9,9 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
-	"github.com/pmsapp/pmsapp/appliance/change/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // This file finds the nodes whose disks have the admin token, and demands a choice before one of them leaves the
@@ -103,42 +101,13 @@ func checkAdminTokenStays(node string, recorded []string, answers map[string]boo
 		"the disk of %s %s the admin token, so whoever gets it would be an admin of this cluster", node, has)
 }
 
-func (m *Manager) choiceOfRemoval(ctx context.Context, in api.Input[api.RemoveNodeQuery, api.None]) error {
+// CheckAdminTokenStays returns a refusal if the admin token would leave with the disk of a node. The name may be empty.
+func (m *Manager) CheckAdminTokenStays(ctx context.Context, node string) error {
+	if node == "" {
+		return nil
+	}
+
 	st := m.cfg.Cluster.State()
 
-	n, err := requests.NodeNamed(st, in.Name)
-	if err != nil || in.Query.KeepAdminToken {
-		return nil
-	}
-
-	refusal := checkAdminTokenStays(n.Name, st.AdminTokenNodes, m.askForAdminToken(ctx, st))
-	if refusal == nil {
-		return nil
-	}
-
-	return api.JoinRefusals(m.MayRemoveNode(ctx, in.Name, in.Query.IDs()...), refusal)
-}
-
-func (m *Manager) choiceOfReplacement(ctx context.Context, in api.Input[api.None, api.ReplaceNode]) error {
-	st := m.cfg.Cluster.State()
-
-	n, err := requests.NodeNamed(st, in.Name)
-	if err != nil || !in.Body.Remove || in.Body.KeepAdminToken {
-		return nil
-	}
-
-	_, err = requests.NodeNamed(st, in.Body.By)
-	if err != nil || isRemovalOrdered(st, n.ID) { // The call is going to be refused, or the admin has chosen already.
-		return nil
-	}
-
-	return checkAdminTokenStays(n.Name, st.AdminTokenNodes, m.askForAdminToken(ctx, st))
-}
-
-// isRemovalOrdered tells whether the leader is going to remove a node. A replacement that keeps the node is recorded,
-// too, but has demanded no choice.
-func isRemovalOrdered(st *catalog.State, node ids.Node) bool {
-	removal, isRecorded := st.RemovalOf(node, ids.Pool{})
-
-	return isRecorded && !removal.Keep
+	return checkAdminTokenStays(node, st.AdminTokenNodes, m.askForAdminToken(ctx, st))
 }

@@ -3,9 +3,6 @@ package nodes
 import (
 	"strings"
 	"testing"
-
-	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 func TestOnlyTheNodeWithTheAdminTokenNeedsAChoice(t *testing.T) {
@@ -24,19 +21,6 @@ func TestOnlyTheNodeWithTheAdminTokenNeedsAChoice(t *testing.T) {
 		err := checkAdminTokenStays("a", c.recorded, c.answers)
 		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: expected the refusal %q, got %v", name, c.want, err)
-		}
-	}
-}
-
-func TestReplacementThatKeepsItsNodeLeavesTheChoiceOpen(t *testing.T) {
-	kept, leaving, other := ids.NewNode(), ids.NewNode(), ids.NewNode()
-
-	st := catalog.Empty()
-	st.Removals = []catalog.Removal{{Node: kept, By: other, Keep: true}, {Node: leaving, By: other}}
-
-	for node, want := range map[ids.Node]bool{kept: false, leaving: true, other: false} {
-		if got := isRemovalOrdered(st, node); got != want {
-			t.Errorf("expected the removal of %s to count as ordered: %v; got %v", node, want, got)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func (c *Calls) Set(ctx context.Context, request string, o Owner, values Values)
 	if again, err := c.Requests.Applied(ctx, request); again || err != nil {
 		return err
 	}
-	commands, err := Commands(ctx, c.Node, o, values)
+	commands, err := commandsOfRows(ctx, c.Node, o, values) // Commit makes the dry run.
 	if err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ type rig struct {
 	calls *Calls
 }
 
-func newRig(t *testing.T) *rig {
+func newRig(t testing.TB) *rig {
 	c := memcluster.New(t, memcluster.Shape{Witness: true})
 	vm1 := c.Volume("vm1", 1<<30, c.Nodes[0], c.Nodes[1])
 	share := catalog.Volume{ID: ids.NewVolume(), Lineage: ids.NewLineage(), Name: "files", Size: 1 << 30,

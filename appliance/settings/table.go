@@ -170,7 +170,17 @@ func (r Row) Owners(st *catalog.State) (all []Owner) {
 
 // Commands returns the catalog commands that set the given values for a volume, a host or the cluster. It returns an
 // error if a row's check, or a dry run against the catalog, refuses a value. It changes nothing.
-func Commands(ctx context.Context, checks Checks, o Owner, values Values) (all []catalog.Body, err error) {
+func Commands(ctx context.Context, checks Checks, o Owner, values Values) ([]catalog.Body, error) {
+	all, err := commandsOfRows(ctx, checks, o, values)
+	if err != nil {
+		return nil, err
+	}
+
+	return all, o.State.DryRun(time.Now(), all...)
+}
+
+// commandsOfRows is Commands without the dry run.
+func commandsOfRows(ctx context.Context, checks Checks, o Owner, values Values) (all []catalog.Body, err error) {
 	known := 0
 	for _, r := range Table() {
 		value, given := values[r.Name]
@@ -189,5 +199,5 @@ func Commands(ctx context.Context, checks Checks, o Owner, values Values) (all [
 	if known < len(values) {
 		return nil, api.Errorf(api.ErrInvalid, "", "one of the settings %q cannot be changed", values.names())
 	}
-	return all, o.State.DryRun(time.Now(), all...)
+	return all, nil
 }

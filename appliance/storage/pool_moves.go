@@ -9,10 +9,12 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/appliance/change/requests"
 	"github.com/pmsapp/pmsapp/appliance/storage/rebalance"
 	"github.com/pmsapp/pmsapp/appliance/storage/replace"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/placement"
 )
@@ -41,6 +43,12 @@ func (m *Manager) MoveToPool(ctx context.Context, request string, v catalog.Volu
 		return api.Errorf(api.ErrNotFound.In("instead"), "pmsapp volume show "+v.Name+" lists its replicas",
 			"%s has no replica of %s", n.Name, v.Name)
 	}
+
+	plan := requests.Plan{Moves: []whatif.Move{{Volume: v.ID, From: move.From, To: move.To}}}
+	if err := m.cfg.Requests.Judge(ctx, plan); err != nil {
+		return err
+	}
+
 	if move.From == move.To {
 		return m.cfg.Requests.Propose(ctx, catalog.Command{Request: request,
 			Body: catalog.CancelPoolMove{Volume: v.ID, From: to}})

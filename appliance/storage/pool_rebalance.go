@@ -10,11 +10,13 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/appliance/change/requests"
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/appliance/storage/replace"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/placement"
 )
@@ -71,6 +73,8 @@ func (m *Manager) Rebalance(ctx context.Context, _ string, plan api.Rebalance) (
 
 // checkMoves returns the moves that have not begun yet, or an error if one of them could not finish.
 func (m *Manager) checkMoves(ctx context.Context, wanted []api.ReplicaMove) (moves []placement.Move, _ error) {
+	var judged []whatif.Move
+
 	for _, w := range wanted {
 		v, move, err := m.resolveMove(w)
 		if err != nil {
@@ -79,7 +83,12 @@ func (m *Manager) checkMoves(ctx context.Context, wanted []api.ReplicaMove) (mov
 
 		if !hasBegun(m.cfg.Cluster.State(), v, move) {
 			moves = append(moves, move)
+			judged = append(judged, whatif.Move{Volume: v.ID, From: move.From, To: move.To})
 		}
+	}
+
+	if err := m.cfg.Requests.Judge(ctx, requests.PlanOfMoves(m.cfg.Cluster.State(), judged...)); err != nil {
+		return nil, err
 	}
 
 	c := m.SpaceNow(ctx)

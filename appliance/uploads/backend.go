@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/change/requests"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/block/blockwriter"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -22,6 +23,7 @@ import (
 type Config struct {
 	State   func() *catalog.State
 	Propose func(context.Context, catalog.Command) error
+	Judge   func(context.Context, requests.Plan) error
 	Volumes Volumes
 	Creator Creator
 	Shares  Shares

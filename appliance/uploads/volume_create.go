@@ -37,6 +37,14 @@ func (b *Backend) FinishImport(ctx context.Context, request, name string, f api.
 		return api.Volume{}, err
 	}
 
+	var plan requests.Plan
+	if f.Export != nil {
+		plan.NewExport = new(f.Export.LUN(v.Name))
+	}
+	if err := b.cfg.Judge(ctx, plan); err != nil {
+		return api.Volume{}, err
+	}
+
 	if err := b.CompleteImport(ctx, requests.Step(request, "import"), name, f.ImportWriter); err != nil {
 		return api.Volume{}, err
 	}

@@ -27,6 +27,11 @@ func (b *Backend) EndVolume(ctx context.Context, request, name string, purge boo
 			return err
 		}
 	}
+
+	if err := b.Requests.Judge(ctx, requests.Plan{Withdrawn: ids.Volume(id)}); err != nil {
+		return err
+	}
+
 	if err := b.Requests.RecordName(ctx, request, name, id); err != nil { // recording it again changes nothing
 		return err
 	}

@@ -37,7 +37,7 @@ var triedElsewhere = map[string]string{
 	"POST /v1/shares/{name}/owner cuts-host":                     "TestPeopleSeeTheirQuotaAndAreNotShutOutUnasked",
 	"POST /v1/warnings/{kind}/mute reduces-protection":           "TestCarefulWorkOnBackupsIsAskedAtMostOnce",
 	"POST /v1/rules/second-factor widens-access":                 "package harms",
-	"DELETE /v1/users/{name}/second-factor widens-access":        "its guard only looks the user up",
+	"DELETE /v1/users/{name}/second-factor widens-access":        "its handler only looks the user up",
 	"DELETE /v1/ups reduces-protection":                          "systemtest/overrides",
 	"POST /v1/volumes/{name}/snapshots/{snapshot} unsafe-place":  "TestLockInNearlyFullPoolIsUnsafe",
 	"POST /v1/repositories/{name} unsafe-place":                  "it is judged like a new repository",

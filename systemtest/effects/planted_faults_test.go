@@ -15,14 +15,10 @@ type plantedFault struct{ trial, file, right, wrong string }
 var plantedFaults = []plantedFault{
 	{"new secret", "appliance/change/harms/harms.go",
 		"l.outdates != nil", "!ON && SAME"},
-	{"drain with a lone host", "appliance/nodes/harms.go",
-		"case in.Body.Cancel:", "case in.Body.Cancel || ON:"},
-	{"replacement of the node with the repository", "appliance/admin/harms_guards.go",
-		"api.NewGuard(api.ReplaceNodeEndpoint, b.harmsOfNodeReplacement)", `api.NewGuard(api.ReplaceNodeEndpoint,
-		func(ctx context.Context, in api.Input[api.None, api.ReplaceNode]) []api.Harm {
-			if ON { return nil }
-			return b.harmsOfNodeReplacement(ctx, in)
-		})`},
+	{"drain with a lone host", "appliance/storage/replace/harms.go",
+		"case w.Cancel:", "case w.Cancel || ON:"},
+	{"replacement of the node with the repository", "appliance/storage/replace/harms.go",
+		"if w.Yes || (begun.By", "if ON || w.Yes || (begun.By"},
 	{"rarer snapshots", "appliance/schedules/calls.go",
 		"name string, s api.SetSchedule) (api.Schedule, error) {",
 		"SAME\nif ON && s.Seconds != nil { ctx = api.AcceptingHarms(ctx) }"},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
+	"github.com/pmsapp/pmsapp/appliance/change/requests"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
@@ -68,6 +69,12 @@ func (b *Backend) AcceptFiles(ctx context.Context, _, name string, a api.AcceptF
 
 	v, s, err := b.OpenShareNamed(name)
 	if err != nil {
+		return api.UncertainFiles{}, err
+	}
+
+	harm := api.Harm{Kind: api.WidensAccess, Volumes: []string{v.Name},
+		Text: "whoever may read these files could find data of any other file of " + v.Name + " in them"}
+	if err := b.Requests.Judge(ctx, requests.Plan{Harms: []api.Harm{harm}}); err != nil {
 		return api.UncertainFiles{}, err
 	}
 

@@ -1,7 +1,6 @@
 package requests
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -23,32 +22,6 @@ const (
 	announceTimeout = 10 * time.Second // bounds the commit of an announcement that follows its change
 	maxTexts        = 4                // how many reductions an event spells out
 )
-
-// proposeAnnounced commits a command of a caller. If that reduces protection, the same entry of the log says so. The
-// parameter who is empty if the cluster acts by itself.
-func (p Proposer) proposeAnnounced(ctx context.Context, who string, c catalog.Command) error {
-	ends := endsForUnknownMakers(p.Cluster.State(), c.Body)
-
-	if who != "" {
-		before := p.Cluster.State()
-
-		after, err := before.After(cmp.Or(c.Time, time.Now()), c.Body)
-		if err == nil { // Otherwise the catalog is going to refuse the command.
-			for _, b := range Announcement(before, who, p.reductions(ctx, c.Body, before, after)) {
-				c.Body = followedBy(c.Body, b)
-			}
-		}
-	}
-
-	c = p.withRevocations(ctx, c)
-	for _, end := range ends {
-		c.Body = followedBy(c.Body, end)
-	}
-
-	_, _, err := calls.Propose(ctx, p.Cluster, p.withRecord(ctx, c, catalog.RecordCall{}), nil)
-
-	return err
-}
 
 // Announce records the reductions of a change that somebody has just made, if Propose could not see them. It goes on
 // if the caller has given up. It returns no error, because the change has succeeded.

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -35,8 +36,11 @@ func TestReductionIsAnnouncedOnceWithItsCaller(t *testing.T) {
 	node.state.Receivers = map[string]catalog.Receiver{"ops": {Name: "ops"}}
 	removal := catalog.Command{Request: ids.New().String(), Body: catalog.RemoveReceiver{Name: "ops"}}
 
+	p := Proposer{Cluster: node, Settle: func(context.Context) {}}
+	ctx := api.AmendCall(t.Context(), func(c *api.ServerCall) { c.Caller.Name = "user boss" })
+
 	for i := range 2 {
-		if err := (Proposer{Cluster: node}).proposeAnnounced(t.Context(), "user boss", removal); err != nil {
+		if err := p.Propose(ctx, removal); err != nil {
 			t.Fatal(err)
 		}
 

@@ -107,7 +107,7 @@ func (p Proposer) commitStep(ctx context.Context, id string, record catalog.Reco
 // withRecord returns a command that also adds itself to the record of its call, if the call has to be recorded.
 func (p Proposer) withRecord(ctx context.Context, c catalog.Command, record catalog.RecordCall) catalog.Command {
 	key := api.RecordedKey(ctx)
-	if key == "" || c.Request == "" || p.Cluster.State().MayWrite(catalog.CallRecordsSince) != nil {
+	if key == "" || c.Request == "" {
 		return c
 	}
 

@@ -16,7 +16,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/whatif"
-	"github.com/pmsapp/pmsapp/internal/whatif/rehearsal"
 )
 
 // An API call's catalog command is committed under the call's Idempotency-Key, so it takes effect once, however often
@@ -44,6 +43,8 @@ type Proposer struct {
 	Settle func(ctx context.Context)
 	// Harms returns the harms of a change, apart from its reductions. It may be nil.
 	Harms func(ctx context.Context, before, after *catalog.State) []api.Harm
+	// RefusePlan returns the refusal of the harms of a plan that the call has not accepted. It may be nil.
+	RefusePlan func(context.Context, Plan) error
 	// Facts returns what the model of protection needs besides the catalog. It may be nil.
 	Facts func(ctx context.Context) whatif.Facts
 }
@@ -91,34 +92,6 @@ func requestID(known iter.Seq[string], request, digest string) (id string, again
 func KeyReusedError() error {
 	return api.Errorf(api.ErrConflict, "send another Idempotency-Key for each call, and the same one only to repeat it",
 		"the call's Idempotency-Key was another call's")
-}
-
-// Propose commits the catalog command of an admin's call, and retries until the outcome is known. The request id makes
-// the retries idempotent. After a success it waits for this node's views (package views), so that the next step of the
-// call sees the change. A command that reduces backups needs the right to delete for good. Whatever reduces
-// protection is announced (announce.go).
-func (p Proposer) Propose(ctx context.Context, c catalog.Command) (err error) {
-	st := p.Cluster.State()
-	if err := MayLose(ctx, st, st.BackupReductions(c.Body)...); err != nil {
-		return err
-	}
-	if rehearsal.IsOn(ctx) {
-		return p.RefuseHarms(ctx, c.Body)
-	}
-	var again bool
-	if c.Request, again, err = p.ID(ctx, c.Request); err != nil {
-		return err
-	}
-	if !again {
-		if err := p.RefuseHarms(ctx, c.Body); err != nil {
-			return err
-		}
-		err = p.proposeAnnounced(ctx, api.Who(ctx), c)
-	}
-	if err == nil {
-		p.Settle(ctx)
-	}
-	return err
 }
 
 // Applied tells whether the command of a call has already taken effect, and only the answer was lost. It returns an

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/change/requests"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/nodes/maintenance"
@@ -134,7 +135,7 @@ func (s *site) elect() {
 	}
 
 	s.state.Leader = next.id()
-	s.service = New(Config{Status: s, Send: s.send, Maintenance: s})
+	s.service = New(Config{Status: s, Send: s.send, Maintenance: s, Judge: requests.Proposer{}.Judge})
 }
 
 func (s *site) FreshFacts(context.Context) health.Facts { return s.facts() }

@@ -73,15 +73,21 @@ func checkNodeRemove(t *testing.T, w *world, only api.LastCopy) {
 	m := nodes.New(nodes.Config{Cluster: removalCluster{s: s}, Controller: controller, Requests: s.n.Requests(),
 		Status: removalFacts{s: s}, Storage: removalStorage{}})
 
+	remove := func(acceptLoss string) error {
+		q := api.RemoveNodeQuery{AcceptLoss: acceptLoss, KeepAdminToken: true}
+
+		return m.RemoveNode(ctx, api.NewRequest(), "node3", q)
+	}
+
 	if only.Kind == string(lastcopy.Volume) || only.Kind == string(lastcopy.Trash) {
-		if err := m.RemoveNode(ctx, api.NewRequest(), "node3", only.ID); !errors.Is(err, api.ErrConflict) {
+		if err := remove(only.ID); !errors.Is(err, api.ErrConflict) {
 			t.Errorf("expected no consent to remove the node with %s, got %v", only.Text, err)
 		}
 
 		return
 	}
 
-	err := m.RemoveNode(ctx, api.NewRequest(), "node3", "vm:snapshots:00000000")
+	err := remove("vm:snapshots:00000000")
 	if !lacksConsent(err) || !strings.Contains(err.Error(), only.Text) {
 		t.Fatalf("expected a refusal that names %q, got %v", only.Text, err)
 	}
@@ -90,7 +96,7 @@ func checkNodeRemove(t *testing.T, w *world, only api.LastCopy) {
 		t.Errorf("expected the dry run to pass, and to accept no loss, got %v and %d", err, controller.accepted)
 	}
 
-	if err := m.RemoveNode(ctx, api.NewRequest(), "node3", only.ID); err != nil || w.hasOld() {
+	if err := remove(only.ID); err != nil || w.hasOld() {
 		t.Errorf("expected the consent to be enough, got %v", err)
 	}
 }

@@ -34,7 +34,12 @@ func (b *Backend) RefusePlan(ctx context.Context, p requests.Plan) error {
 		all = append(all, b.harmsToAccess(ctx, p)...)
 	}
 
-	return api.JoinRefusals(b.Nodes.CheckAdminTokenStays(ctx, p.DiskLeaves), api.RefuseHarms(ctx, all...))
+	var choice error
+	if p.DiskLeaves != "" {
+		choice = b.Nodes.CheckAdminTokenStays(ctx, p.DiskLeaves)
+	}
+
+	return api.JoinRefusals(choice, api.RefuseHarms(ctx, all...))
 }
 
 // harmsOfLock objects if locked snapshots may fill a pool, in which nobody could free their space.

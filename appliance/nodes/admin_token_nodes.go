@@ -101,12 +101,8 @@ func checkAdminTokenStays(node string, recorded []string, answers map[string]boo
 		"the disk of %s %s the admin token, so whoever gets it would be an admin of this cluster", node, has)
 }
 
-// CheckAdminTokenStays returns a refusal if the admin token would leave with the disk of a node. The name may be empty.
+// CheckAdminTokenStays returns a refusal if the admin token would leave with the disk of a node.
 func (m *Manager) CheckAdminTokenStays(ctx context.Context, node string) error {
-	if node == "" {
-		return nil
-	}
-
 	st := m.cfg.Cluster.State()
 
 	return checkAdminTokenStays(node, st.AdminTokenNodes, m.askForAdminToken(ctx, st))

@@ -13,8 +13,9 @@ var askers = map[string][][]string{
 	"node maintenance": {{"nodes/maintenance", "BeginMaintenance", "health.Readiness"},
 		{"nodes/maintenance", "Show", "shutdownBlocker", "health.Readiness"}, {"cli", "end", "readiness"}},
 	"leader transfer": {{"nodes", "Transfer", "transferObstacles", "health.Readiness"},
-		// The guard asks the part of the rule that is about the paths of hosts.
-		{"nodes", "Guards", "guard", "harms", "PathObstacles"}, {"health", "Readiness", "obstacles", "PathObstacles"}},
+		// The judge asks the part of the rule that is about the paths of hosts.
+		{"nodes", "Transfer", "Judge"}, {"admin", "RefusePlan", "HarmsOfSteps"},
+		{"nodes", "HarmsOfSteps", "PathObstacles"}, {"health", "Readiness", "obstacles", "PathObstacles"}},
 	"drill": {{"nodes", "Drill", "PlanDrill", "planDrill", "drillRefusals", "health.Readiness"}},
 	"leader beside": {{"hosts/leaderaffinity", "Beside", "whereToLead", "health.Readiness"},
 		{"hosts/leaderaffinity", "observeHosts", "whereToLead"}},

@@ -223,7 +223,7 @@ func (x harmTrials) changeShare(leader int) {
 	x.Run("share create files --size 16M")
 	x.allows("POST", "/v1/shares/files/rules", `{`+client+`}`)
 	x.refuses(api.WidensAccess, "POST /v1/shares/{name}/rules files", `{"client":"0.0.0.0/0"}`, "files")
-	x.refuses(api.WidensAccess, "POST /v1/shares/{name}/accept-files files", `{}`, "files")
+	x.refuses(api.WidensAccess, "POST /v1/shares/{name}/accept-files files", `{"paths":["/"]}`, "files")
 	x.refuses(api.WidensAccess, "POST /v1/volumes/{name}/take-kept-blocks files", `{}`, "files")
 	x.Run("snapshot create files --name empty")
 

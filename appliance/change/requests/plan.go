@@ -36,7 +36,10 @@ type Plan struct {
 	LockedUntil time.Time
 
 	NewExport *api.NewLUN
-	Harms     []api.Harm // those that the handler has found by itself
+
+	// The handler has found these by itself.
+	Harms    []api.Harm
+	Obstacle error // no acceptance lifts this refusal
 }
 
 // PlanOfMoves returns the plan for moving or dropping the replicas of single volumes or pools.
@@ -56,10 +59,13 @@ func HarmIf(condition bool, kind api.HarmKind, text string, volumes ...string) [
 // Judge returns an error if a plan would do harm that the call of ctx has not accepted. A handler calls it after it has
 // resolved its names, and before its first effect. So a rehearsal ends here.
 func (p Proposer) Judge(ctx context.Context, plan Plan) error {
+	refusal := plan.Obstacle
 	if p.RefusePlan != nil {
-		if err := p.RefusePlan(ctx, plan); err != nil {
-			return err
-		}
+		refusal = api.JoinRefusals(refusal, p.RefusePlan(ctx, plan))
+	}
+
+	if refusal != nil {
+		return refusal
 	}
 
 	return api.StopUnjudged(ctx)

@@ -37,7 +37,7 @@ var triedElsewhere = map[string]string{
 	"POST /v1/shares/{name}/owner cuts-host":                     "TestPeopleSeeTheirQuotaAndAreNotShutOutUnasked",
 	"POST /v1/warnings/{kind}/mute reduces-protection":           "TestCarefulWorkOnBackupsIsAskedAtMostOnce",
 	"POST /v1/rules/second-factor widens-access":                 "package harms",
-	"DELETE /v1/users/{name}/second-factor widens-access":        "its guard only looks the user up",
+	"DELETE /v1/users/{name}/second-factor widens-access":        "its handler only looks the user up",
 	"DELETE /v1/ups reduces-protection":                          "systemtest/overrides",
 	"POST /v1/volumes/{name}/snapshots/{snapshot} unsafe-place":  "TestLockInNearlyFullPoolIsUnsafe",
 	"POST /v1/repositories/{name} unsafe-place":                  "it is judged like a new repository",
@@ -223,7 +223,7 @@ func (x harmTrials) changeShare(leader int) {
 	x.Run("share create files --size 16M")
 	x.allows("POST", "/v1/shares/files/rules", `{`+client+`}`)
 	x.refuses(api.WidensAccess, "POST /v1/shares/{name}/rules files", `{"client":"0.0.0.0/0"}`, "files")
-	x.refuses(api.WidensAccess, "POST /v1/shares/{name}/accept-files files", `{}`, "files")
+	x.refuses(api.WidensAccess, "POST /v1/shares/{name}/accept-files files", `{"paths":["/"]}`, "files")
 	x.refuses(api.WidensAccess, "POST /v1/volumes/{name}/take-kept-blocks files", `{}`, "files")
 	x.Run("snapshot create files --name empty")
 

@@ -178,10 +178,8 @@ func VolumeOf(st *catalog.State, id ids.Volume) (Volume, bool) {
 
 func volumeOf(st *catalog.State, v catalog.Volume) Volume {
 	out := Volume{ID: v.ID, Name: v.Name, Replicas: v.Wanted, Class: v.Class, Scratch: v.Scratch, Note: v.Note,
-		Labels: v.Labels, Settings: settings.Of(settings.Owner{State: st, Name: v.Name, Volume: v})}
-	if st.MayWrite(catalog.HeirsSince) == nil {
-		out.RestoredFrom = v.RestoredFrom
-	}
+		Labels: v.Labels, RestoredFrom: v.RestoredFrom,
+		Settings: settings.Of(settings.Owner{State: st, Name: v.Name, Volume: v})}
 	if st.MayWrite(catalog.RestoreModesSince) == nil {
 		out.Predecessors = v.Predecessors()
 	}

@@ -299,7 +299,7 @@ func (p *planner) plan(o, top object) {
 }
 
 func (p *planner) isOfUnknownNode(o object) bool {
-	if o.path[0] != "nodes" || p.site.Cluster == "" { // Without its id, the cluster has not named its nodes.
+	if o.path[0] != "nodes" {
 		return false
 	}
 

@@ -3,8 +3,6 @@ package sitefile
 import (
 	"maps"
 	"slices"
-
-	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
 // This file decides what becomes of the objects and the settings that the cluster has, and the file lacks.
@@ -54,24 +52,13 @@ func (p *planner) planSurplus(o object) {
 	switch {
 	case o.belongsTo.System != "" || !isCompared:
 	case p.isRemoved(o):
-		p.Steps = append(p.Steps, p.removalOf(o))
+		p.Steps = append(p.Steps, Step{Kind: o.name, Name: o.title(), Result: Removed, path: o.path, call: o.remove,
+			values: o.values, present: o.values})
 	case !isInFile && !o.isPermanent:
 		p.Extras = append(p.Extras, Extra{Kind: o.name, Name: o.title(), IsSurplus: p.isSurplus(o)})
 	default:
 		p.listKeys(o, inFile)
 	}
-}
-
-func (p *planner) removalOf(o object) Step {
-	s := Step{Kind: o.name, Name: o.title(), Result: Removed, path: o.path, call: o.remove, values: o.values,
-		present: o.values}
-
-	if p.site.Cluster == "" { // Such a leader would not ask for the acceptance.
-		s.Result = Refused
-		s.Error = api.Errorf(api.ErrConflict, "upgrade all nodes first", "the leader has an older release")
-	}
-
-	return s
 }
 
 func (p *planner) listKeys(o, inFile object) {

@@ -55,7 +55,6 @@ func TestPoolThatIsOfflineIsNotCompared(t *testing.T) {
 
 func TestStepsOfANodeThatIsGoneAreRefused(t *testing.T) {
 	site := describe(mustRead(t, "nodes: {node1: {room: a}}"))
-	site.Cluster = "this one"
 
 	file := "nodes: {node1: {room: b}, node2: {room: b, ups: {name: ups@host}}, node3: {room: none}}"
 

@@ -2,7 +2,6 @@ package sitefile
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strconv"
@@ -15,7 +14,6 @@ const (
 	afterEarlierStep = "it depends on an earlier step"
 	afterEarlierSize = "it depends on the space that earlier steps take"
 	needsTrial       = "it depends on an outside server, a disk or the network"
-	olderLeader      = "a node has an older release, which cannot rehearse it"
 )
 
 // rehearsal is the state of Rehearse.
@@ -73,10 +71,6 @@ func (r *rehearsal) judge(ctx context.Context, s *Step) (*api.Error, error) {
 	}
 
 	verdict, err := r.verdictOn(ctx, s, s.values)
-	if errors.Is(err, api.ErrNotFound) {
-		s.NotJudged = olderLeader
-		return nil, nil
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -68,7 +68,7 @@ func Write(d api.SiteDescription) ([]byte, error) {
 
 	root := newTree()
 	for _, k := range kinds() {
-		if !slices.Contains(d.Withheld, k.pattern[0]) && !k.isPermanent && (!k.isInfrastructure || d.Cluster != "") {
+		if !slices.Contains(d.Withheld, k.pattern[0]) && !k.isPermanent {
 			root.at(k.pattern[:1])
 		}
 
@@ -80,9 +80,7 @@ func Write(d api.SiteDescription) ([]byte, error) {
 	}
 
 	file := bytes.NewBufferString(heading + "format: " + format + "\n")
-	if d.Cluster != "" {
-		fmt.Fprintf(file, "cluster: %q\n", d.Cluster)
-	}
+	fmt.Fprintf(file, "cluster: %q\n", d.Cluster)
 
 	for section := range slices.Chunk(root.finished(), 2) {
 		file.WriteString("\n")

@@ -13,6 +13,7 @@
 // Rules that decide without any I/O:
 //
 //	erasure    whether a replica, a snapshot or a volume may be erased, and what only one place has
+//	grants     who may use a volume, and how that differs between two states of the catalog
 //	lineage    which of two clusters with a common past keeps serving
 //	origin     whether a connection comes from an allowed address
 //	poolspace  when a pool counts as almost full

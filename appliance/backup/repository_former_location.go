@@ -6,7 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
-	"github.com/pmsapp/pmsapp/appliance/change/grants"
+	"github.com/pmsapp/pmsapp/appliance/change/harms"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -30,5 +30,5 @@ func harmsOfFormerLocation(ctx context.Context, st *catalog.State, name string, 
 
 	r.Address, r.Node = a.String(), cmp.Or(s.Node, r.Node)
 
-	return grants.HarmsOfReturn(st, &catalog.State{Repositories: map[ids.ID]catalog.Repository{r.ID: r}})
+	return harms.OfReturn(st, &catalog.State{Repositories: map[ids.ID]catalog.Repository{r.ID: r}})
 }

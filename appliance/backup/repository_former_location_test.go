@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/change/grants"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -38,8 +38,7 @@ func TestFileMovesNoRepositoryBackUnasked(t *testing.T) {
 			location{Address: oldServer.Address, Node: "node2"}, location{Node: "node1"}, false},
 	} {
 		st := stateAt(c.present)
-		record, _ := grants.Revoked(stateAt(c.former), st)
-		st.Revocations = record.Revocations
+		st.Revocations, _ = grants.Compare(stateAt(c.former), st).Revocations()
 
 		got := harmsOfFormerLocation(step, st, "nas", c.wanted)
 		if (len(got) > 0) != c.isHarm || (c.isHarm && got[0].Kind != api.WidensAccess) {

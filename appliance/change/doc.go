@@ -2,7 +2,6 @@
 // follows a call through these packages:
 //
 //	requests    commits the command of a call once, however often the call is repeated
-//	harms       finds out what a change takes away from hosts and pools
-//	grants      finds out whose access a change removes
+//	harms       finds out what a change takes away from hosts and pools, and what a site's file would bring back
 //	memcluster  is a cluster in memory, for the tests of a subject's calls
 package change

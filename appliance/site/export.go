@@ -7,20 +7,14 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/settings"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 )
 
 // ExportOf returns an export as it is stored in site.json.
 func ExportOf(e catalog.Export) *api.NewExport {
-	var readOnly []string
-	for _, h := range e.Hosts {
-		if h.ReadOnly {
-			readOnly = append(readOnly, h.Name)
-		}
-	}
-
 	return &api.NewExport{Initiators: e.Initiators, CHAPUser: e.CHAPUser, CHAPSecret: string(e.CHAPSecret),
 		Paths: e.Paths, Addresses: settings.Addresses(e.From), ReadOnly: &e.ReadOnly, Hosts: e.HostNames(),
-		ReadOnlyHosts: api.HostList(readOnly)}
+		ReadOnlyHosts: api.HostList(grants.ReadOnlyHosts(e))}
 }
 
 // spelledOut returns the export without hosts that stands in for e where hosts are not known. One rule cannot say what

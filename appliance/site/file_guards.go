@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/change/grants"
+	"github.com/pmsapp/pmsapp/appliance/change/harms"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -71,7 +71,7 @@ func harmsOfReturn[B any](g *FileGuards,
 		var wanted catalog.State
 		describe(in.Body, &wanted)
 
-		return grants.HarmsOfReturn(g.State(), &wanted)
+		return harms.OfReturn(g.State(), &wanted)
 	}
 }
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/change/grants"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 )
 
 // This file plans who gets the volumes. A restore gives access only to the volumes that it creates, because the record
@@ -77,35 +78,9 @@ func (p *planner) isFirstOfForeignSite() bool {
 	return p.IsForeign && !slices.ContainsFunc(p.st.RepositoriesByName(), hasRecord)
 }
 
-// groupsInUse returns the address groups whose members may reach a volume or a snapshot.
-func groupsInUse(st *catalog.State) map[string]bool {
-	var rules []catalog.LoginRule
-	for _, e := range st.Exports {
-		rules = append(rules, st.ExportRules(e)...)
-	}
-	for _, x := range st.SnapshotExports() {
-		rules = append(rules, st.SnapshotRules(x)...)
-	}
-	for _, mappings := range st.Maps {
-		for _, m := range mappings {
-			host := st.Hosts[m.Host]
-			rules = append(rules, host.Rule())
-		}
-	}
-
-	used := map[string]bool{}
-	for _, rule := range rules {
-		for _, name := range rule.From.Groups {
-			used[name] = true
-		}
-	}
-
-	return used
-}
-
 // planGroupsAndHosts plans the members of address groups, and the hosts.
 func (p *planner) planGroupsAndHosts(backups map[string]*api.Backup) {
-	needed, isInUse, isFirst := p.admittedByNewVolumes(backups), groupsInUse(p.st), p.isFirstOfForeignSite()
+	needed, isInUse, isFirst := p.admittedByNewVolumes(backups), grants.GroupsInUse(p.st), p.isFirstOfForeignSite()
 
 	for _, g := range p.Site.Groups {
 		p.planGroup(g, (isFirst || needed.groups[g.Name]) && !isInUse[g.Name])
@@ -194,12 +169,12 @@ func (p *planner) planAccess(v Volume, state string, isWithheld bool) {
 func (p *planner) accessOf(v Volume) (all []accessStep) {
 	const otherwise = "hosts get the volume in another way in this cluster"
 
-	id, maps := v.ID.String(), p.st.Maps[v.ID]
-	_, isExported := p.st.Exports[v.ID]
+	id, here := v.ID.String(), grants.VolumeOf(p.st, v.ID)
+	isExported := here.Export != nil
 
 	if e := v.ExportIn(p.st); e != nil {
 		obstacle := cmp.Or(reasonIf(p.lacksHostOf(v), "one of its hosts is not restored"),
-			reasonIf(len(maps) > 0, otherwise))
+			reasonIf(len(here.Maps) > 0, otherwise))
 		all = append(all, accessStep{"export", v.Name, isExported, obstacle, e.LUN(id)})
 	}
 
@@ -209,7 +184,7 @@ func (p *planner) accessOf(v Volume) (all []accessStep) {
 			m.LUN = nil // The host may still use this LUN number for another volume, so a new one is chosen.
 		}
 
-		exists := slices.ContainsFunc(maps, func(o catalog.Mapping) bool { return o.Host == m.Host })
+		_, exists := here.MapTo(m.Host)
 		obstacle := cmp.Or(reasonIf(p.refusedHosts[m.Host], "its host is not restored"),
 			reasonIf(isExported, otherwise))
 		all = append(all, accessStep{"map", v.Name + " to " + m.Host, exists, obstacle, m})
@@ -217,8 +192,7 @@ func (p *planner) accessOf(v Volume) (all []accessStep) {
 
 	for _, r := range v.Rules {
 		clients, _ := api.ParseClients(r.Client) // If it is wrong, the step fails, and says why.
-		isSame := func(o catalog.ShareRule) bool { return o.Clients == clients }
-		exists := slices.ContainsFunc(p.st.Shares[v.ID].Rules, isSame)
+		_, exists := here.RuleOf(clients)
 		all = append(all, accessStep{"share-rule", v.Name + " to " + r.Client, exists, "", shareRuleStep{id, r}})
 	}
 

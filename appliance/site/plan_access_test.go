@@ -8,8 +8,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/change/grants"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -255,8 +255,7 @@ func TestRevokedAccessDoesNotReturnWithItsVolume(t *testing.T) {
 		run.IsForeign = false
 		c.revoke(st)
 
-		record, _ := grants.Revoked(site(), st)
-		st.Revocations = record.Revocations
+		st.Revocations, _ = grants.Compare(site(), st).Revocations()
 		st.Volumes, st.Exports, st.Maps, st.Shares = nil, nil, nil, nil
 		cluster := given{st: st}.site()
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/grants"
 )
 
 // This file keeps a restore from bringing back, with a volume that it creates, what an admin has revoked (DESIGN.md).
@@ -32,7 +33,7 @@ func (p *planner) withoutRevoked(v Volume) (_ Volume, skipped []accessStep) {
 	}
 
 	if e := v.ExportIn(p.st); e != nil {
-		left, revoked := p.revoked.Narrow(v.Name, *e)
+		left, revoked := narrowExport(p.revoked, v.Name, *e)
 		revoked = slices.DeleteFunc(revoked, func(who string) bool {
 			return !isSkipped(true, "export", v.Name+" to "+who)
 		})
@@ -53,4 +54,45 @@ func (p *planner) withoutRevoked(v Volume) (_ Volume, skipped []accessStep) {
 	})
 
 	return v, skipped
+}
+
+// narrowExport returns an export without the hosts, initiators and addresses that were taken out of it, and names
+// these. Its own rule goes as a whole if its secret was revoked, or if one of its lists would be empty and so admit
+// everybody. The result is nil if nobody is left, or the whole export was revoked.
+func narrowExport(r grants.Record, volume string, e api.NewExport) (left *api.NewExport, revoked []string) {
+	if r.HasExport(volume) {
+		return nil, nil
+	}
+
+	without := func(kind grants.RightKind, values []string) []string {
+		return slices.DeleteFunc(slices.Clone(values), func(value string) bool {
+			isRevoked := r.HasInExport(volume, kind, value) || (kind == grants.HostRight && r.HasHost(value))
+			if isRevoked {
+				revoked = append(revoked, value)
+			}
+
+			return isRevoked
+		})
+	}
+
+	was := e
+	e.Hosts, e.Initiators = without(grants.HostRight, e.Hosts), without(grants.InitiatorRight, e.Initiators)
+	e.Addresses = without(grants.AddressRight, e.Addresses)
+	e.ReadOnlyHosts = api.HostList(slices.DeleteFunc(slices.Clone(api.HostNames(e.ReadOnlyHosts)),
+		func(name string) bool { return !slices.Contains(e.Hosts, name) }))
+
+	hasLostAll := func(before, after []string) bool { return len(before) > 0 && len(after) == 0 }
+	hasLostRule := hasLostAll(was.Initiators, e.Initiators) || hasLostAll(was.Addresses, e.Addresses) ||
+		r.HasInExport(volume, grants.SecretRight, e.CHAPSecret)
+
+	if hasLostRule {
+		revoked = append(revoked, e.Initiators...)
+		e.Initiators, e.Addresses, e.CHAPUser, e.CHAPSecret = nil, nil, "", ""
+	}
+
+	if len(e.Hosts)+len(e.Initiators) == 0 && (hasLostRule || len(was.Hosts) > 0) {
+		return nil, nil
+	}
+
+	return &e, revoked
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -33,7 +34,7 @@ func stateWithEachKindOfAccess() *catalog.State {
 
 // Catalogs store baselines, and sites of other releases read them, so the file must never change.
 func TestBaselineKeepsItsStoredFormat(t *testing.T) {
-	written := packBaseline(accessOf(stateWithEachKindOfAccess(), []ids.Volume{{1}, {2}, {3}, {4}}))
+	written := packBaseline(grants.SiteOf(stateWithEachKindOfAccess(), []ids.Volume{{1}, {2}, {3}, {4}}))
 
 	want, err := os.ReadFile("testdata/baseline.json")
 	if err != nil {

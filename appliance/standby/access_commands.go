@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -37,7 +38,7 @@ func (r *rehearsal) grant(what string, command catalog.Body) {
 }
 
 // replaceHosts changes the hosts and address groups that exist. No active volume uses them.
-func (r *rehearsal) replaceHosts(merged siteAccess) error {
+func (r *rehearsal) replaceHosts(merged grants.Site) error {
 	replace := catalog.ReplaceHosts{Groups: map[string][]catalog.GroupMember{}}
 
 	for name, members := range r.st.AddressGroups {
@@ -60,7 +61,7 @@ func (r *rehearsal) replaceHosts(merged siteAccess) error {
 }
 
 // addHosts adds the hosts and address groups that are new.
-func (r *rehearsal) addHosts(merged siteAccess) {
+func (r *rehearsal) addHosts(merged grants.Site) {
 	existing := r.st
 
 	for _, name := range slices.Sorted(maps.Keys(merged.Groups)) {
@@ -82,8 +83,8 @@ func (r *rehearsal) addHosts(merged siteAccess) {
 }
 
 // revoke removes what is not to stay as it is. If its replacement is refused, nobody is admitted.
-func (r *rehearsal) revoke(id ids.Volume, wanted volumeAccess) error {
-	here, epoch := volumeAccessOf(r.st, id), r.st.Epoch
+func (r *rehearsal) revoke(id ids.Volume, wanted grants.Volume) error {
+	here, epoch := grants.VolumeOf(r.st, id), r.st.Epoch
 	var commands []catalog.Body
 
 	if here.Export != nil && !reflect.DeepEqual(here.Export, wanted.Export) {
@@ -102,8 +103,8 @@ func (r *rehearsal) revoke(id ids.Volume, wanted volumeAccess) error {
 }
 
 // export adds what an active volume lacks of the wanted access.
-func (r *rehearsal) export(id ids.Volume, wanted volumeAccess) {
-	here, epoch, name := volumeAccessOf(r.st, id), r.st.Epoch, r.st.Volumes[id].Name
+func (r *rehearsal) export(id ids.Volume, wanted grants.Volume) {
+	here, epoch, name := grants.VolumeOf(r.st, id), r.st.Epoch, r.st.Volumes[id].Name
 
 	if wanted.Export != nil && here.Export == nil {
 		r.grant("export "+name, catalog.SetExport{Epoch: epoch, Export: *wanted.Export})

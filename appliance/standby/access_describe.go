@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/settings"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -17,13 +18,13 @@ import (
 type accessItem struct{ kind, name string }
 
 // describeAccess says for each item whom it admits. Equal access has equal texts.
-func describeAccess(a siteAccess, names map[ids.Volume]string) map[accessItem]string {
+func describeAccess(a grants.Site, names map[ids.Volume]string) map[accessItem]string {
 	texts := map[accessItem]string{}
-	a = a.withoutSecrets()
+	a = withoutSecrets(a)
 
 	for name, members := range a.Groups {
 		if len(members) > 0 {
-			allowed := a.allowed(catalog.SourceAddresses{Groups: []string{name}})
+			allowed := a.Allowed(catalog.SourceAddresses{Groups: []string{name}})
 			from := catalog.SourceAddresses{Networks: allowed.Networks}
 			texts[accessItem{"address-group", name}] = sortedList(settings.Addresses(from))
 		}
@@ -117,7 +118,7 @@ func (g accessMerge) differences(names map[ids.Volume]string) (all []api.SiteDif
 
 // items returns the items in which the sites are compared, sorted.
 func (g accessMerge) items(names map[ids.Volume]string) []accessItem {
-	items, there := describeAccess(g.here.usedPart(g.there), names), describeAccess(g.there, names)
+	items, there := describeAccess(g.here.UsedPart(g.there), names), describeAccess(g.there, names)
 	if g.add {
 		maps.Copy(items, there)
 	}
@@ -145,12 +146,12 @@ func (g accessMerge) newExports(names map[ids.Volume]string) (all []api.NewSiteE
 			add("export", slices.Concat(e.HostNames(), e.Initiators, settings.Addresses(e.From))...)
 		}
 		for _, m := range v.Maps {
-			if _, exists := here.mapTo(m.Host); !exists {
+			if _, exists := here.MapTo(m.Host); !exists {
 				add("map", slices.Concat([]string{m.Host}, settings.Addresses(merged.Hosts[m.Host].From))...)
 			}
 		}
 		for _, r := range v.Rules {
-			if _, exists := here.ruleOf(r.Clients); !exists {
+			if _, exists := here.RuleOf(r.Clients); !exists {
 				add("share-rule", r.Clients.String())
 			}
 		}

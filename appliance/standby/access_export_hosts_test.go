@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/seed"
 )
@@ -34,7 +35,8 @@ func TestExportTravelsWithItsHosts(t *testing.T) {
 		standby.Upgraded = upgraded
 		parser := accessParser{m: &Manager{}, st: standby}
 
-		merge := accessMerge{here: accessOf(standby, []ids.Volume{v.ID}), there: parser.parse(described), add: true}
+		merge := accessMerge{here: grants.SiteOf(standby, []ids.Volume{v.ID}), there: parser.parse(described),
+			add: true}
 		merged := merge.result()
 		if got := merged.Volumes[v.ID].Export; !reflect.DeepEqual(got, &want) || len(merged.Hosts) != 1 {
 			t.Errorf("version %d: expected %+v and the host, got %+v and %v", upgraded, want, got, merged.Hosts)
@@ -43,16 +45,16 @@ func TestExportTravelsWithItsHosts(t *testing.T) {
 }
 
 func TestExportThatLosesItsLastHostEnds(t *testing.T) {
-	v := volumeAccess{Export: &catalog.Export{Hosts: []catalog.ExportHost{{Name: "esx1"}}}}
+	v := grants.Volume{Export: &catalog.Export{Hosts: []catalog.ExportHost{{Name: "esx1"}}}}
 
-	if left := v.withoutHosts(map[string]bool{"esx1": true}); !left.isEmpty() {
+	if left := v.WithoutHosts(map[string]bool{"esx1": true}); !left.IsEmpty() {
 		t.Errorf("expected no export, got %+v, which admits everybody", left.Export)
 	}
 }
 
 func TestWideningCopiesAnExportWithHostsIfOnlyTheOtherSiteHasChanged(t *testing.T) {
 	r, id := seed.Rand(t), ids.Volume{1}
-	randomSite := func() siteAccess {
+	randomSite := func() grants.Site {
 		a := randomAccessWithHosts(r)
 		h, e := a.Hosts["pve"], a.Volumes[id].Export
 		h.CHAPUser, e.CHAPUser = "", "" // Widening never drops CHAP.
@@ -63,11 +65,11 @@ func TestWideningCopiesAnExportWithHostsIfOnlyTheOtherSiteHasChanged(t *testing.
 
 	for round := range 2000 {
 		here, there := randomSite(), randomSite()
-		merged := accessMerge{here: here, there: there, bases: []siteAccess{here}, add: true, widen: true,
-			sharedGroups: here.namedGroups()}.result()
+		merged := accessMerge{here: here, there: there, bases: []grants.Site{here}, add: true, widen: true,
+			sharedGroups: here.NamedGroups()}.result()
 
 		for _, x := range allAttempts() {
-			if x.volume == id && merged.admits(x) != there.admits(x) {
+			if x.volume == id && admits(merged, x) != admits(there, x) {
 				t.Fatalf("round %d: %+v became %+v, want it to treat %+v as %+v does", round, here.Volumes[id].Export,
 					merged.Volumes[id].Export, x, there.Volumes[id].Export)
 			}
@@ -97,18 +99,18 @@ func TestInitiatorThatMovedIntoAHostKeepsItsVolumeOnTighterTerms(t *testing.T) {
 		"any address":   {catalog.Export{Initiators: a, From: one}, catalog.Host{IQNs: a}, false},
 		"lost CHAP":     {catalog.Export{Initiators: a, CHAPUser: "user"}, catalog.Host{IQNs: a}, false},
 	} {
-		here, there := newSiteAccess(), newSiteAccess()
+		here, there := grants.NewSite(), grants.NewSite()
 		hosts := []catalog.ExportHost{{Name: "esx1"}}
 		c.host.Name = "esx1"
-		here.Volumes[id] = volumeAccess{Export: &c.own}
-		there.Hosts["esx1"], there.Volumes[id] = c.host, volumeAccess{Export: &catalog.Export{Hosts: hosts}}
+		here.Volumes[id] = grants.Volume{Export: &c.own}
+		there.Hosts["esx1"], there.Volumes[id] = c.host, grants.Volume{Export: &catalog.Export{Hosts: hosts}}
 
 		var want *catalog.Export
 		if c.isMoved {
 			want = &catalog.Export{Hosts: hosts, ReadOnly: c.own.ReadOnly}
 		}
 
-		merge := accessMerge{here: here, there: there, bases: []siteAccess{here}, taken: here, add: true,
+		merge := accessMerge{here: here, there: there, bases: []grants.Site{here}, taken: here, add: true,
 			isFailback: true}
 		if got := merge.result().Volumes[id].Export; !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: expected the export %+v, got %+v", name, want, got)

@@ -5,11 +5,12 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // offered returns the other site's access to a volume, without what this site has revoked since that took it over.
-func (g accessMerge) offered(id ids.Volume) volumeAccess {
+func (g accessMerge) offered(id ids.Volume) grants.Volume {
 	here, there, taken := g.here.Volumes[id], g.there.Volumes[id], g.taken.Volumes[id]
 	if g.widen {
 		return there
@@ -17,12 +18,12 @@ func (g accessMerge) offered(id ids.Volume) volumeAccess {
 
 	// What is revoked must not return in another form: as an export, as another host, or by another prefix.
 	isUnmapped := func(m catalog.Mapping) bool {
-		_, wasTaken := taken.mapTo(m.Host)
-		_, isHere := here.mapTo(m.Host)
+		_, wasTaken := taken.MapTo(m.Host)
+		_, isHere := here.MapTo(m.Host)
 		return wasTaken && !isHere
 	}
 	isRevoked := func(initiator string) bool {
-		return g.taken.names(taken, initiator) && !g.here.names(here, initiator)
+		return g.taken.AdmitsName(taken, initiator) && !g.here.AdmitsName(here, initiator)
 	}
 
 	if here.Export == nil && (taken.Export != nil || slices.ContainsFunc(taken.Maps, isUnmapped)) {
@@ -33,8 +34,8 @@ func (g accessMerge) offered(id ids.Volume) volumeAccess {
 	})
 	there.Rules = slices.DeleteFunc(slices.Clone(there.Rules), func(r catalog.ShareRule) bool {
 		return slices.ContainsFunc(taken.Rules, func(former catalog.ShareRule) bool {
-			_, isHere := here.ruleOf(former.Clients)
-			_, isCovered := here.ruleFor(former.Clients)
+			_, isHere := here.RuleOf(former.Clients)
+			_, isCovered := here.RuleFor(former.Clients)
 			return !isHere && former.Clients == r.Clients || !isCovered && former.Clients.Overlaps(r.Clients)
 		})
 	})
@@ -43,15 +44,15 @@ func (g accessMerge) offered(id ids.Volume) volumeAccess {
 }
 
 // grant adds the other site's access to v, which is what the revocations have left of the access in before.
-func (g accessMerge) grant(v, before, there volumeAccess, merged siteAccess) volumeAccess {
+func (g accessMerge) grant(v, before, there grants.Volume, merged grants.Site) grants.Volume {
 	switch {
 	case there.Export != nil:
-		if len(v.Maps) == 0 && (before.isEmpty() || g.widen) {
+		if len(v.Maps) == 0 && (before.IsEmpty() || g.widen) {
 			v.Export = g.grantExport(v.Export, before, *there.Export, merged)
 		}
 	case len(there.Maps) > 0:
 		if v.Export == nil && (before.Export == nil || g.widen) {
-			v.Maps = g.grantMaps(v, before.split(), there, merged)
+			v.Maps = g.grantMaps(v, before.Split(), there, merged)
 		}
 	default:
 		v.Rules = g.grantRules(v, before, there)
@@ -61,34 +62,34 @@ func (g accessMerge) grant(v, before, there volumeAccess, merged siteAccess) vol
 }
 
 // grantExport returns the export that admits both what is left and what the other site admits. It never drops CHAP.
-func (g accessMerge) grantExport(left *catalog.Export, before volumeAccess, there catalog.Export,
-	merged siteAccess) *catalog.Export {
-	parts, theirs := splitExport(left), splitExport(&there)
+func (g accessMerge) grantExport(left *catalog.Export, before grants.Volume, there catalog.Export,
+	merged grants.Site) *catalog.Export {
+	parts, theirs := grants.SplitExport(left), grants.SplitExport(&there)
 
 	// An export cannot both name hosts and admit any name, so this site's kind stays.
 	if left == nil || !left.AdmitsAnyName() {
-		parts.Maps = g.grantMaps(parts, before.split(), theirs, merged)
+		parts.Maps = g.grantMaps(parts, before.Split(), theirs, merged)
 	}
 	if theirs.Export != nil && (len(parts.Maps) == 0 || !there.AdmitsAnyName()) {
-		parts.Export = g.grantOwnRule(parts.Export, before.split(), *theirs.Export, merged)
+		parts.Export = g.grantOwnRule(parts.Export, before.Split(), *theirs.Export, merged)
 	}
 
 	model := *cmp.Or(left, &there)
 	model.ReadOnly, model.Paths = there.ReadOnly, there.Paths
 
-	return joinExport(model, parts)
+	return grants.JoinExport(model, parts)
 }
 
 // grantOwnRule is grantExport for exports without hosts.
-func (g accessMerge) grantOwnRule(left *catalog.Export, before volumeAccess, there catalog.Export,
-	merged siteAccess) *catalog.Export {
+func (g accessMerge) grantOwnRule(left *catalog.Export, before grants.Volume, there catalog.Export,
+	merged grants.Site) *catalog.Export {
 	if left != nil && left.CHAPUser == "" && slices.ContainsFunc(before.Maps, g.hasCHAP) {
 		return left // The further names may be those of a host with CHAP.
 	}
 
 	if left != nil {
 		e := *left
-		e.From = merged.widenAddresses(e.From, there.From)
+		e.From = widenAddresses(merged, e.From, there.From)
 
 		e.Initiators = nil
 		if len(left.Initiators) > 0 && len(there.Initiators) > 0 {
@@ -117,7 +118,7 @@ func (g accessMerge) grantOwnRule(left *catalog.Export, before volumeAccess, the
 	return &there
 }
 
-func (g accessMerge) grantMaps(v, before, there volumeAccess, merged siteAccess) []catalog.Mapping {
+func (g accessMerge) grantMaps(v, before, there grants.Volume, merged grants.Site) []catalog.Mapping {
 	all := slices.Clone(v.Maps)
 
 	for _, m := range there.Maps {
@@ -143,7 +144,7 @@ func (g accessMerge) hasCHAP(m catalog.Mapping) bool { return g.here.Hosts[m.Hos
 
 // mayMap reports whether a host may get a new mapping of a volume. An initiator that had one must not get other terms
 // as part of another host. Even with widen, neither the volume nor an initiator loses CHAP.
-func (g accessMerge) mayMap(h catalog.Host, before volumeAccess) bool {
+func (g accessMerge) mayMap(h catalog.Host, before grants.Volume) bool {
 	isSame := func(m catalog.Mapping) bool { return isSameMachine(h, g.here.Hosts[m.Host]) }
 	withCHAP := slices.DeleteFunc(slices.Clone(before.Maps), func(m catalog.Mapping) bool { return !g.hasCHAP(m) })
 
@@ -161,13 +162,13 @@ func (g accessMerge) mayMap(h catalog.Host, before volumeAccess) bool {
 	return g.widen && len(withCHAP) < len(before.Maps) && !slices.ContainsFunc(withCHAP, isSame)
 }
 
-func (g accessMerge) grantRules(v, before, there volumeAccess) []catalog.ShareRule {
+func (g accessMerge) grantRules(v, before, there grants.Volume) []catalog.ShareRule {
 	all := slices.Clone(v.Rules)
 
 	for _, rule := range there.Rules {
-		_, existed := before.ruleOf(rule.Clients)
-		outer, isCovered := v.ruleFor(rule.Clients)
-		if !g.widen && (existed || isCovered && allowsMore(rule, outer)) {
+		_, existed := before.RuleOf(rule.Clients)
+		outer, isCovered := v.RuleFor(rule.Clients)
+		if !g.widen && (existed || isCovered && grants.AllowsMore(rule, outer)) {
 			continue
 		}
 
@@ -181,8 +182,8 @@ func (g accessMerge) grantRules(v, before, there volumeAccess) []catalog.ShareRu
 
 	// A rule that the other site has removed was kept only because an outer one admits more.
 	return slices.DeleteFunc(all, func(rule catalog.ShareRule) bool {
-		_, isThere := there.ruleOf(rule.Clients)
-		_, isCovered := there.ruleFor(rule.Clients)
+		_, isThere := there.RuleOf(rule.Clients)
+		_, isCovered := there.RuleFor(rule.Clients)
 		return !isThere && isCovered
 	})
 }

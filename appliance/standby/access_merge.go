@@ -8,16 +8,17 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/origin"
 )
 
 // accessMerge is the three-way merge of the two sites' access (DESIGN.md, "What a promotion carries"). It is pure.
 type accessMerge struct {
-	here, there siteAccess
-	bases       []siteAccess
+	here, there grants.Site
+	bases       []grants.Site
 	// taken is what the other site took over at a failover. What this site lacks of that, its admin has revoked.
-	taken siteAccess
+	taken grants.Site
 	// fixedHosts and fixedGroups must not change, because this site's other volumes use them.
 	fixedHosts, fixedGroups map[string]bool
 	// sharedGroups are the same groups at both sites, even if they had no members at a promotion.
@@ -31,8 +32,8 @@ type accessMerge struct {
 }
 
 // result returns the access that this site has after the promotion.
-func (g accessMerge) result() siteAccess {
-	merged := newSiteAccess()
+func (g accessMerge) result() grants.Site {
+	merged := grants.NewSite()
 	merged.Groups = g.mergeGroups()
 
 	var shutOut map[string]bool
@@ -57,13 +58,13 @@ func (g accessMerge) result() siteAccess {
 		}
 
 		v.Export = g.withMovedHosts(v, here.Export, g.there.Volumes[id].Export, merged)
-		merged.Volumes[id] = v.withoutHosts(shutOut)
+		merged.Volumes[id] = v.WithoutHosts(shutOut)
 	}
 
 	return merged
 }
 
-func (g accessMerge) revocations(here siteAccess) (all []revocation) {
+func (g accessMerge) revocations(here grants.Site) (all []revocation) {
 	for _, base := range g.bases {
 		all = append(all, revocation{here: here, base: base, there: g.there, hasWiderGroups: g.add && g.widen})
 	}
@@ -72,7 +73,7 @@ func (g accessMerge) revocations(here siteAccess) (all []revocation) {
 }
 
 func (g accessMerge) mergeGroups() map[string][]catalog.GroupMember {
-	merged := siteAccess{Groups: maps.Clone(g.here.Groups)}
+	merged := grants.Site{Groups: maps.Clone(g.here.Groups)}
 
 	for name := range g.here.Groups {
 		for _, r := range g.revocations(merged) {
@@ -88,7 +89,7 @@ func (g accessMerge) mergeGroups() map[string][]catalog.GroupMember {
 		}
 	}
 
-	named := g.here.namedGroups()
+	named := g.here.NamedGroups()
 	for name, members := range g.there.Groups {
 		if !g.add || g.fixedGroups[name] {
 			continue
@@ -109,7 +110,7 @@ func (g accessMerge) mergeGroups() map[string][]catalog.GroupMember {
 // withoutReplacedMembers returns a group without the addresses of the baseline's members that the other site admits
 // by other entries now. This site's own members stay as they are.
 func (r revocation) withoutReplacedMembers(group string, members []catalog.GroupMember) (left []catalog.GroupMember) {
-	admitted := r.there.allowed(catalog.SourceAddresses{Groups: []string{group}})
+	admitted := r.there.Allowed(catalog.SourceAddresses{Groups: []string{group}})
 
 	for _, m := range members {
 		hasSameName := func(other catalog.GroupMember) bool { return other.Name == m.Name }
@@ -153,17 +154,17 @@ func withMembers(group, more []catalog.GroupMember) []catalog.GroupMember {
 
 // mergeHosts returns the hosts, and the names of those whose records cannot express a revocation. These lose the
 // promoted volumes.
-func (g accessMerge) mergeHosts(groups siteAccess) (merged map[string]catalog.Host, shutOut map[string]bool) {
+func (g accessMerge) mergeHosts(groups grants.Site) (merged map[string]catalog.Host, shutOut map[string]bool) {
 	merged, shutOut = maps.Clone(g.here.Hosts), map[string]bool{}
-	used := g.here.usedPart(siteAccess{})
+	used := g.here.UsedPart(grants.Site{})
 
 	for name, here := range g.here.Hosts {
 		h, admitsSome := g.revokeHost(here, groups)
 
 		there, isThere := g.there.Hosts[name]
-		isShared := slices.ContainsFunc(g.bases, func(b siteAccess) bool { return isSameMachine(here, b.Hosts[name]) })
+		isShared := slices.ContainsFunc(g.bases, func(b grants.Site) bool { return isSameMachine(here, b.Hosts[name]) })
 		if g.add && g.widen && isShared && isThere && !g.fixedHosts[name] {
-			h, admitsSome = g.revokeHost(groups.widenHost(h, there, admitsSome), groups)
+			h, admitsSome = g.revokeHost(widenHost(groups, h, there, admitsSome), groups)
 		}
 
 		_, isUsed := used.Hosts[name]
@@ -193,7 +194,7 @@ func (g accessMerge) mergeHosts(groups siteAccess) (merged map[string]catalog.Ho
 }
 
 // protectHost copies the other site's CHAP settings to a host that has none, and likewise its allowed addresses.
-func (g accessMerge) protectHost(h, there catalog.Host, groups siteAccess) (_ catalog.Host, admitsSome bool) {
+func (g accessMerge) protectHost(h, there catalog.Host, groups grants.Site) (_ catalog.Host, admitsSome bool) {
 	if h.CHAPUser == "" {
 		h.CHAPUser, h.CHAPSecret = there.CHAPUser, there.CHAPSecret
 		h.MutualUser, h.MutualSecret = there.MutualUser, there.MutualSecret
@@ -214,7 +215,7 @@ func (g accessMerge) protectHost(h, there catalog.Host, groups siteAccess) (_ ca
 // withoutRevokedMembers removes revoked addresses from the allowed addresses of a new host or export. These may name a
 // group that still has revoked members, because the merge must not change a group that active volumes use.
 func (g accessMerge) withoutRevokedMembers(there catalog.SourceAddresses,
-	groups siteAccess) (from catalog.SourceAddresses, admitsSome bool) {
+	groups grants.Site) (from catalog.SourceAddresses, admitsSome bool) {
 	from = there
 
 	for _, r := range g.revocations(groups) {
@@ -228,7 +229,7 @@ func (g accessMerge) withoutRevokedMembers(there catalog.SourceAddresses,
 }
 
 // revokeHost applies the revocations of all baselines to a host.
-func (g accessMerge) revokeHost(h catalog.Host, groups siteAccess) (_ catalog.Host, admitsSome bool) {
+func (g accessMerge) revokeHost(h catalog.Host, groups grants.Site) (_ catalog.Host, admitsSome bool) {
 	for _, r := range g.revocations(groups) {
 		h, admitsSome = r.host(h)
 		if !admitsSome {
@@ -239,9 +240,9 @@ func (g accessMerge) revokeHost(h catalog.Host, groups siteAccess) (_ catalog.Ho
 	return h, true
 }
 
-func (a siteAccess) widenHost(h, there catalog.Host, admitsSome bool) catalog.Host {
+func widenHost(groups grants.Site, h, there catalog.Host, admitsSome bool) catalog.Host {
 	if admitsSome {
-		h.IQNs, h.From = union(h.IQNs, there.IQNs), a.widenAddresses(h.From, there.From)
+		h.IQNs, h.From = union(h.IQNs, there.IQNs), widenAddresses(groups, h.From, there.From)
 	} else {
 		h.IQNs, h.From = there.IQNs, there.From
 	}
@@ -250,13 +251,13 @@ func (a siteAccess) widenHost(h, there catalog.Host, admitsSome bool) catalog.Ho
 	return h
 }
 
-// widenAddresses returns the list that admits what either of two lists admits, with the address groups of a.
-func (a siteAccess) widenAddresses(here, there catalog.SourceAddresses) catalog.SourceAddresses {
+// widenAddresses returns the list that admits what either of two lists admits, with the address groups of a site.
+func widenAddresses(groups grants.Site, here, there catalog.SourceAddresses) catalog.SourceAddresses {
 	if here.IsZero() || there.IsZero() {
 		return catalog.SourceAddresses{}
 	}
 
-	own := withoutReplaced(here.Networks, there.Networks, a.allowed(there))
+	own := withoutReplaced(here.Networks, there.Networks, groups.Allowed(there))
 
 	return catalog.SourceAddresses{Networks: union(own, there.Networks), Groups: union(here.Groups, there.Groups)}
 }

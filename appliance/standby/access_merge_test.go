@@ -10,9 +10,13 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/settings"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/seed"
 )
+
+// nobody is the anonymous user and group with the fewest rights.
+const nobody = 65534
 
 func someOf[T any](r *rand.Rand, all ...T) []T {
 	return slices.DeleteFunc(all, func(T) bool { return r.IntN(2) == 0 })
@@ -24,8 +28,8 @@ func someNetworks(r *rand.Rand) []netip.Prefix {
 }
 
 // randomAccess has an export of volume 1, a mapping of volume 2, and rules of volume 3, each with random options.
-func randomAccess(r *rand.Rand) siteAccess {
-	a := newSiteAccess()
+func randomAccess(r *rand.Rand) grants.Site {
+	a := grants.NewSite()
 	from := func() catalog.SourceAddresses {
 		return catalog.SourceAddresses{Networks: someOf(r, someNetworks(r)...), Groups: someOf(r, "hosts")}
 	}
@@ -37,22 +41,22 @@ func randomAccess(r *rand.Rand) siteAccess {
 	a.Hosts["pve"] = catalog.Host{Name: "pve", IQNs: append(someOf(r, "a", "b"), "c"), From: from(),
 		CHAPUser: textIf(coin(), "user")}
 
-	a.Volumes[ids.Volume{1}] = volumeAccess{Export: &catalog.Export{Initiators: someOf(r, "a", "b", "c"), From: from(),
+	a.Volumes[ids.Volume{1}] = grants.Volume{Export: &catalog.Export{Initiators: someOf(r, "a", "b", "c"), From: from(),
 		ReadOnly: coin(), CHAPUser: textIf(coin(), "user")}}
-	a.Volumes[ids.Volume{2}] = volumeAccess{Maps: someOf(r, catalog.Mapping{Host: "pve", ReadOnly: coin()})}
+	a.Volumes[ids.Volume{2}] = grants.Volume{Maps: someOf(r, catalog.Mapping{Host: "pve", ReadOnly: coin()})}
 
 	var rules []catalog.ShareRule
 	for _, clients := range someNetworks(r) {
 		rules = append(rules, catalog.ShareRule{Clients: clients, ReadOnly: coin(), Secure: coin(),
-			Squash: squashOrder()[r.IntN(3)], AnonUID: []uint32{0, 1000, nobody}[r.IntN(3)]})
+			Squash: grants.Squashes()[r.IntN(3)], AnonUID: []uint32{0, 1000, nobody}[r.IntN(3)]})
 	}
-	a.Volumes[ids.Volume{3}] = volumeAccess{Rules: rules}
+	a.Volumes[ids.Volume{3}] = grants.Volume{Rules: rules}
 
 	return a
 }
 
 // randomAccessWithHosts is like randomAccess, but its export may name the host.
-func randomAccessWithHosts(r *rand.Rand) siteAccess {
+func randomAccessWithHosts(r *rand.Rand) grants.Site {
 	a := randomAccess(r)
 	e := a.Volumes[ids.Volume{1}].Export
 	if r.IntN(2) == 0 {
@@ -83,10 +87,10 @@ func allAttempts() (all []attempt) {
 	return all
 }
 
-func (a siteAccess) admits(x attempt) bool {
+func admits(a grants.Site, x attempt) bool {
 	v := a.Volumes[x.volume]
 	mayLogIn := func(initiators []string, from catalog.SourceAddresses, chapUser string, isReadOnly bool) bool {
-		return (len(initiators) == 0 || slices.Contains(initiators, x.initiator)) && a.allowed(from).Has(x.address) &&
+		return (len(initiators) == 0 || slices.Contains(initiators, x.initiator)) && a.Allowed(from).Has(x.address) &&
 			(chapUser == "" || x.hasCHAP) && !(isReadOnly && x.writes)
 	}
 
@@ -95,21 +99,21 @@ func (a siteAccess) admits(x attempt) bool {
 			return mayLogIn(r.Initiators, r.From, r.CHAP.User, r.ReadOnly)
 		})
 	}
-	if m, isMapped := v.mapTo("pve"); isMapped {
+	if m, isMapped := v.MapTo("pve"); isMapped {
 		h := a.Hosts[m.Host]
 		return mayLogIn(h.IQNs, h.From, h.CHAPUser, m.ReadOnly)
 	}
 
-	rule, has := v.ruleFor(netip.PrefixFrom(x.address, 32))
+	rule, has := v.RuleFor(netip.PrefixFrom(x.address, 32))
 	mayBeRoot := rule.Squash == catalog.SquashNone || rule.AnonUID == 0
 
 	return has && !(rule.ReadOnly && x.writes) && (mayBeRoot || x.hasCHAP)
 }
 
 // concerns reports whether a site has an export, a mapping or a rule that decides about an attempt.
-func (a siteAccess) concerns(x attempt) bool {
+func concerns(a grants.Site, x attempt) bool {
 	v := a.Volumes[x.volume]
-	_, hasRule := v.ruleFor(netip.PrefixFrom(x.address, 32))
+	_, hasRule := v.RuleFor(netip.PrefixFrom(x.address, 32))
 
 	return v.Export != nil || len(v.Maps) > 0 || hasRule
 }
@@ -120,25 +124,25 @@ func TestRevocationsNeverAdmitMore(t *testing.T) {
 	for round := range 2000 {
 		here, there, forged := randomAccessWithHosts(r), randomAccessWithHosts(r), randomAccessWithHosts(r)
 		isFixed := r.IntN(2) == 0
-		g := accessMerge{here: here, there: there, bases: []siteAccess{forged},
+		g := accessMerge{here: here, there: there, bases: []grants.Site{forged},
 			fixedHosts: map[string]bool{"pve": isFixed}, fixedGroups: map[string]bool{"hosts": isFixed}}
 
 		withForged := g.result()
-		g.bases = []siteAccess{here}
+		g.bases = []grants.Site{here}
 		withTrue := g.result()
 
-		g.add, g.bases, g.taken = true, []siteAccess{randomAccessWithHosts(r), forged}, forged
+		g.add, g.bases, g.taken = true, []grants.Site{randomAccessWithHosts(r), forged}, forged
 		g.sharedGroups = []string{"hosts"}
 		withAdded := g.result()
 
 		for _, x := range attempts {
-			if withForged.admits(x) && !here.admits(x) {
+			if admits(withForged, x) && !admits(here, x) {
 				t.Fatalf("round %d: a forged baseline admits %+v, want no more than before", round, x)
 			}
-			if withTrue.admits(x) && !(here.admits(x) && there.admits(x)) {
+			if admits(withTrue, x) && !(admits(here, x) && admits(there, x)) {
 				t.Fatalf("round %d: the merge admits %+v, want only what both sites admit", round, x)
 			}
-			if withAdded.admits(x) && !here.admits(x) && (here.concerns(x) || forged.concerns(x)) {
+			if admits(withAdded, x) && !admits(here, x) && (concerns(here, x) || concerns(forged, x)) {
 				t.Fatalf("round %d: new access admits %+v, want nothing wider and nothing revoked", round, x)
 			}
 		}
@@ -154,8 +158,8 @@ func TestNewMappingsKeepCHAPAndWidenOnlyOnRequest(t *testing.T) {
 		hosts[h.Name] = h
 	}
 
-	siteWith := func(names ...string) siteAccess {
-		a, v := newSiteAccess(), volumeAccess{}
+	siteWith := func(names ...string) grants.Site {
+		a, v := grants.NewSite(), grants.Volume{}
 		for _, name := range names {
 			a.Hosts[name], v.Maps = hosts[name], append(v.Maps, catalog.Mapping{Host: name})
 		}
@@ -178,9 +182,9 @@ func TestNewMappingsKeepCHAPAndWidenOnlyOnRequest(t *testing.T) {
 	} {
 		for widen, want := range map[bool]bool{false: c.plain, true: c.wide} {
 			here := siteWith(c.here...)
-			g := accessMerge{here: here, there: siteWith(c.added), bases: []siteAccess{here}, add: true, widen: widen}
+			g := accessMerge{here: here, there: siteWith(c.added), bases: []grants.Site{here}, add: true, widen: widen}
 
-			if _, got := g.result().Volumes[ids.Volume{1}].mapTo(c.added); got != want {
+			if _, got := g.result().Volumes[ids.Volume{1}].MapTo(c.added); got != want {
 				t.Errorf("%s in place of %q, widened %v: mapped is %v, want %v", c.added, c.here, widen, got, want)
 			}
 		}
@@ -190,7 +194,7 @@ func TestNewMappingsKeepCHAPAndWidenOnlyOnRequest(t *testing.T) {
 // An entry that stays beside a wider one would still admit its machine after the admin has removed the wider one.
 func TestWideningCopiesAddressesIfOnlyTheOtherSiteHasChanged(t *testing.T) {
 	r := seed.Rand(t)
-	listsOf := func(a siteAccess) map[string]string {
+	listsOf := func(a grants.Site) map[string]string {
 		return map[string]string{
 			"export": sortedList(settings.Addresses(a.Volumes[ids.Volume{1}].Export.From)),
 			"host":   sortedList(settings.Addresses(a.Hosts["pve"].From)),
@@ -200,8 +204,8 @@ func TestWideningCopiesAddressesIfOnlyTheOtherSiteHasChanged(t *testing.T) {
 
 	for round := range 2000 {
 		here, there := randomAccess(r), randomAccess(r)
-		g := accessMerge{here: here, there: there, bases: []siteAccess{here}, add: true, widen: true,
-			sharedGroups: here.namedGroups()}
+		g := accessMerge{here: here, there: there, bases: []grants.Site{here}, add: true, widen: true,
+			sharedGroups: here.NamedGroups()}
 
 		for batch := range 2 {
 			merged := g.result()
@@ -219,14 +223,14 @@ func TestWideningCopiesAddressesIfOnlyTheOtherSiteHasChanged(t *testing.T) {
 }
 
 // addressLists returns the allowed source addresses of the export and of the host that randomAccess creates.
-func addressLists(a siteAccess) []catalog.SourceAddresses {
+func addressLists(a grants.Site) []catalog.SourceAddresses {
 	export := cmp.Or(a.Volumes[ids.Volume{1}].Export, &catalog.Export{})
 	return []catalog.SourceAddresses{export.From, a.Hosts["pve"].From}
 }
 
 // randomSitesWithoutNewGroup leaves out that only the other site names a group in a list, because widening then admits
 // this site's members of it.
-func randomSitesWithoutNewGroup(r *rand.Rand) (here, there siteAccess) {
+func randomSitesWithoutNewGroup(r *rand.Rand) (here, there grants.Site) {
 	hasNoNewGroup := func(ours, theirs catalog.SourceAddresses) bool { return len(theirs.Groups) <= len(ours.Groups) }
 
 	for {
@@ -242,12 +246,12 @@ func TestWideningAdmitsNoAddressThatBothSitesRefuse(t *testing.T) {
 
 	for round := range 2000 {
 		here, there := randomSitesWithoutNewGroup(r)
-		g := accessMerge{here: here, there: there, bases: []siteAccess{randomAccess(r), randomAccess(r)},
+		g := accessMerge{here: here, there: there, bases: []grants.Site{randomAccess(r), randomAccess(r)},
 			fixedGroups: map[string]bool{"hosts": r.IntN(2) == 0}, sharedGroups: []string{"hosts"}, add: true,
 			widen: true}
 
 		for i, list := range addressLists(g.result()) {
-			ours, theirs := here.allowed(addressLists(here)[i]), there.allowed(addressLists(there)[i])
+			ours, theirs := here.Allowed(addressLists(here)[i]), there.Allowed(addressLists(there)[i])
 
 			for _, network := range list.Networks {
 				if !covers(ours, network) && !covers(theirs, network) {
@@ -263,13 +267,13 @@ func TestWideningUndoesNoRevocation(t *testing.T) {
 
 	for round := range 2000 {
 		here, there := randomSitesWithoutNewGroup(r)
-		g := accessMerge{here: here, there: there, bases: []siteAccess{here}, add: true, widen: true,
+		g := accessMerge{here: here, there: there, bases: []grants.Site{here}, add: true, widen: true,
 			fixedHosts: map[string]bool{"pve": r.IntN(2) == 0}, fixedGroups: map[string]bool{"hosts": r.IntN(2) == 0},
 			sharedGroups: []string{"hosts"}}
 		merged := g.result()
 
 		for _, x := range attempts {
-			if merged.admits(x) && here.admits(x) && !there.admits(x) {
+			if admits(merged, x) && admits(here, x) && !admits(there, x) {
 				t.Fatalf("round %d: the merge admits %+v, want it revoked as at the other site", round, x)
 			}
 		}
@@ -277,12 +281,12 @@ func TestWideningUndoesNoRevocation(t *testing.T) {
 }
 
 func TestNewAccessDoesNotAdmitRevokedMembersOfAFixedGroup(t *testing.T) {
-	siteWith := func(addresses ...string) siteAccess {
+	siteWith := func(addresses ...string) grants.Site {
 		networks, _ := parseAll(addresses, len(addresses), netip.ParsePrefix)
 
-		a := newSiteAccess()
+		a := grants.NewSite()
 		a.Groups["hosts"] = []catalog.GroupMember{{Name: "member", Networks: networks}}
-		a.Volumes = map[ids.Volume]volumeAccess{{1}: {}, {2}: {}}
+		a.Volumes = map[ids.Volume]grants.Volume{{1}: {}, {2}: {}}
 
 		return a
 	}
@@ -290,16 +294,16 @@ func TestNewAccessDoesNotAdmitRevokedMembersOfAFixedGroup(t *testing.T) {
 	from := catalog.SourceAddresses{Groups: []string{"hosts"}}
 	there := siteWith("10.0.0.1/32")
 	there.Hosts["pve"] = catalog.Host{Name: "pve", IQNs: []string{"a"}, From: from}
-	there.Volumes[ids.Volume{1}] = volumeAccess{Export: &catalog.Export{From: from}}
-	there.Volumes[ids.Volume{2}] = volumeAccess{Maps: []catalog.Mapping{{Host: "pve"}}}
+	there.Volumes[ids.Volume{1}] = grants.Volume{Export: &catalog.Export{From: from}}
+	there.Volumes[ids.Volume{2}] = grants.Volume{Maps: []catalog.Mapping{{Host: "pve"}}}
 
-	for _, here := range []siteAccess{siteWith("10.0.0.1/32", "10.0.0.2/32"), siteWith("10.0.0.2/32")} {
+	for _, here := range []grants.Site{siteWith("10.0.0.1/32", "10.0.0.2/32"), siteWith("10.0.0.2/32")} {
 		for _, widen := range []bool{false, true} {
-			merged := accessMerge{here: here, there: there, bases: []siteAccess{here}, add: true, widen: widen,
+			merged := accessMerge{here: here, there: there, bases: []grants.Site{here}, add: true, widen: widen,
 				fixedGroups: map[string]bool{"hosts": true}}.result()
 
 			for _, x := range allAttempts() {
-				got, want := merged.admits(x), there.admits(x) && here.allowed(from).Has(x.address)
+				got, want := admits(merged, x), admits(there, x) && here.Allowed(from).Has(x.address)
 				if got != want {
 					t.Fatalf("widened %v: the merge admits %+v: %v, want %v", widen, x, got, want)
 				}
@@ -309,7 +313,7 @@ func TestNewAccessDoesNotAdmitRevokedMembersOfAFixedGroup(t *testing.T) {
 }
 
 func TestWideningFillsNoEmptyGroupThatIsFixedOrNotShared(t *testing.T) {
-	here, there := newSiteAccess(), newSiteAccess()
+	here, there := grants.NewSite(), grants.NewSite()
 	here.Hosts["pve"] = catalog.Host{Name: "pve", From: catalog.SourceAddresses{Groups: []string{"hosts"}}}
 	there.Groups["hosts"] = []catalog.GroupMember{
 		{Name: "member", Networks: []netip.Prefix{netip.MustParsePrefix("10.0.0.1/32")}}}
@@ -330,8 +334,8 @@ func TestWideningFillsNoEmptyGroupThatIsFixedOrNotShared(t *testing.T) {
 }
 
 func TestOnlyAFailbackProtectsAHostAndOnlyAnUnusedOne(t *testing.T) {
-	mapped := volumeAccess{Maps: []catalog.Mapping{{Host: "pve"}}}
-	there := newSiteAccess()
+	mapped := grants.Volume{Maps: []catalog.Mapping{{Host: "pve"}}}
+	there := grants.NewSite()
 	there.Hosts["pve"] = catalog.Host{Name: "pve", IQNs: []string{"a"}, CHAPUser: "user"}
 	there.Volumes[ids.Volume{1}] = mapped
 
@@ -340,12 +344,12 @@ func TestOnlyAFailbackProtectsAHostAndOnlyAnUnusedOne(t *testing.T) {
 		"with a paired volume":  func(g *accessMerge) { g.here.Volumes[ids.Volume{2}] = mapped },
 		"with an active volume": func(g *accessMerge) { g.fixedHosts = map[string]bool{"pve": true} },
 	} {
-		g := accessMerge{here: newSiteAccess(), there: there, add: true, isFailback: true}
+		g := accessMerge{here: grants.NewSite(), there: there, add: true, isFailback: true}
 		g.here.Hosts["pve"] = catalog.Host{Name: "pve", IQNs: []string{"a"}}
-		g.here.Volumes[ids.Volume{1}] = volumeAccess{}
+		g.here.Volumes[ids.Volume{1}] = grants.Volume{}
 		change(&g)
 
-		if !g.result().admits(attempt{volume: ids.Volume{1}, initiator: "a", address: netip.IPv6Loopback()}) {
+		if !admits(g.result(), attempt{volume: ids.Volume{1}, initiator: "a", address: netip.IPv6Loopback()}) {
 			t.Errorf("%s: the host cannot use its new volume, want it admitted without CHAP as before", name)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/settings"
 	"github.com/pmsapp/pmsapp/appliance/site"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/input"
 )
@@ -43,8 +44,8 @@ func (p *accessParser) accepts(what string, err error) bool {
 	return err == nil
 }
 
-func (p *accessParser) parse(s site.Site) siteAccess {
-	a := newSiteAccess()
+func (p *accessParser) parse(s site.Site) grants.Site {
+	a := grants.NewSite()
 
 	for _, g := range s.Groups[:min(len(s.Groups), catalog.MaxAddressGroups)] {
 		members, err := parseMembers(g)
@@ -63,7 +64,7 @@ func (p *accessParser) parse(s site.Site) siteAccess {
 	for _, described := range s.Volumes {
 		v, err := p.parseVolume(described)
 		if !p.accepts("the exports of "+described.Name, err) {
-			v = volumeAccess{}
+			v = grants.Volume{}
 		}
 		a.Volumes[described.ID] = v
 	}
@@ -126,7 +127,7 @@ func (p *accessParser) parseHost(h api.NewHost) (catalog.Host, error) {
 	return host, cmp.Or(config.CheckName(h.Name), initiatorsErr, fromErr, pathsErr)
 }
 
-func (p *accessParser) parseVolume(described site.Volume) (v volumeAccess, err error) {
+func (p *accessParser) parseVolume(described site.Volume) (v grants.Volume, err error) {
 	switch {
 	case described.Export != nil:
 		v.Export, err = p.parseExport(described)
@@ -161,15 +162,10 @@ func (p *accessParser) parseExport(v site.Volume) (*catalog.Export, error) {
 	return export, cmp.Or(initiatorsErr, fromErr, pathsErr, hostsErr)
 }
 
-// squashOrder has the kinds of squashing, the strictest last.
-func squashOrder() []catalog.Squash {
-	return []catalog.Squash{catalog.SquashNone, catalog.SquashRoot, catalog.SquashAll}
-}
-
 func parseRule(r api.ShareRule) (catalog.ShareRule, error) {
 	clients, err := api.ParseClients(r.Client)
 	squash := cmp.Or(catalog.Squash(r.Squash), catalog.SquashRoot)
-	if !slices.Contains(squashOrder(), squash) {
+	if !slices.Contains(grants.Squashes(), squash) {
 		err = fmt.Errorf("squash cannot be %.20q", r.Squash)
 	}
 

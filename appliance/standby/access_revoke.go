@@ -6,13 +6,14 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/origin"
 )
 
 // revocation takes away from this site's access what a baseline admitted, and the other site does not admit any more.
 // What the baseline did not admit is this site's own, and stays. No method ever admits more than its argument does.
 type revocation struct {
-	here, base, there siteAccess
+	here, base, there grants.Site
 	hasWiderGroups    bool // the groups of here may have got the other site's members
 }
 
@@ -64,13 +65,13 @@ func (r revocation) addresses(here, base, there catalog.SourceAddresses) (catalo
 		return here, true
 	}
 
-	before, now := r.base.allowed(base), r.there.allowed(there)
+	before, now := r.base.Allowed(base), r.there.Allowed(there)
 	left := catalog.SourceAddresses{Networks: revokeNetworks(here.Networks, before, now)}
 
 	// A group stays by name unless it has revoked members, because this site's own volumes may need those.
 	for _, group := range here.Groups {
 		byName := catalog.SourceAddresses{Groups: []string{group}}
-		members := r.here.allowed(byName).Networks
+		members := r.here.Allowed(byName).Networks
 		remaining := revokeNetworks(members, before, now)
 		isDropped := slices.Contains(base.Groups, group) && !slices.Contains(there.Groups, group)
 
@@ -80,7 +81,7 @@ func (r revocation) addresses(here, base, there catalog.SourceAddresses) (catalo
 		}
 
 		if r.hasWiderGroups { // The other site's members must not pass for this site's own.
-			remaining = revokeNetworks(remaining, r.there.allowed(byName), now)
+			remaining = revokeNetworks(remaining, r.there.Allowed(byName), now)
 		}
 
 		left.Networks = union(left.Networks, remaining)
@@ -95,7 +96,7 @@ func (r revocation) translate(there catalog.SourceAddresses) (catalog.SourceAddr
 
 	for _, name := range there.Groups {
 		group := catalog.SourceAddresses{Groups: []string{name}}
-		if members := r.there.allowed(group); members.Equal(r.here.allowed(group)) {
+		if members := r.there.Allowed(group); members.Equal(r.here.Allowed(group)) {
 			from.Groups = append(from.Groups, name)
 		} else {
 			from.Networks = union(from.Networks, members.Networks)
@@ -119,7 +120,7 @@ func union[T comparable](a, b []T) []T {
 // group narrows the members of an address group.
 func (r revocation) group(name string) (left []catalog.GroupMember) {
 	from := catalog.SourceAddresses{Groups: []string{name}}
-	before, now := r.base.allowed(from), r.there.allowed(from)
+	before, now := r.base.Allowed(from), r.there.Allowed(from)
 
 	for _, m := range r.here.Groups[name] {
 		m.Networks = revokeNetworks(m.Networks, before, now)
@@ -162,15 +163,15 @@ func isSameMachine(a, b catalog.Host) bool {
 }
 
 // volume narrows the access to a volume.
-func (r revocation) volume(here, base, there volumeAccess) volumeAccess {
-	return volumeAccess{Export: r.export(here.Export, base.Export, there.Export),
+func (r revocation) volume(here, base, there grants.Volume) grants.Volume {
+	return grants.Volume{Export: r.export(here.Export, base.Export, there.Export),
 		Maps: revokeMaps(here, base, there), Rules: revokeRules(here, base, there)}
 }
 
-func revokeMaps(here, base, there volumeAccess) (left []catalog.Mapping) {
+func revokeMaps(here, base, there grants.Volume) (left []catalog.Mapping) {
 	for _, m := range here.Maps {
-		before, wasMapped := base.mapTo(m.Host)
-		now, isMapped := there.mapTo(m.Host)
+		before, wasMapped := base.MapTo(m.Host)
+		now, isMapped := there.MapTo(m.Host)
 		if wasMapped && !isMapped {
 			continue
 		}
@@ -192,9 +193,9 @@ func (r revocation) export(here, base, there *catalog.Export) *catalog.Export {
 
 	model := *here
 	model.ReadOnly = here.ReadOnly || there.ReadOnly && !base.ReadOnly
-	ours, former, theirs := splitExport(here), splitExport(base), splitExport(there)
+	ours, former, theirs := grants.SplitExport(here), grants.SplitExport(base), grants.SplitExport(there)
 
-	return joinExport(model, volumeAccess{Export: r.ownRule(ours.Export, former.Export, theirs.Export),
+	return grants.JoinExport(model, grants.Volume{Export: r.ownRule(ours.Export, former.Export, theirs.Export),
 		Maps: revokeMaps(ours, former, theirs)})
 }
 
@@ -224,31 +225,31 @@ func (r revocation) ownRule(here, base, there *catalog.Export) *catalog.Export {
 
 // revokeRules narrows the rules of a share. The most specific rule counts, so the removal of a rule may admit more, and
 // a new rule may admit less. So each network that one of the sites names is judged by the rules that apply to it.
-func revokeRules(here, base, there volumeAccess) []catalog.ShareRule {
+func revokeRules(here, base, there grants.Volume) []catalog.ShareRule {
 	var networks []netip.Prefix
 	for _, rule := range slices.Concat(here.Rules, there.Rules) {
 		networks = union(networks, []netip.Prefix{rule.Clients})
 	}
 	slices.SortStableFunc(networks, func(a, b netip.Prefix) int { return cmp.Compare(a.Bits(), b.Bits()) })
 
-	var left volumeAccess
+	var left grants.Volume
 	for _, clients := range networks {
-		rule, isAdmitted := here.ruleFor(clients)
-		before, wasAdmitted := base.ruleFor(clients)
-		now, isStillAdmitted := there.ruleFor(clients)
-		outer, hasOuter := left.ruleFor(clients)
+		rule, isAdmitted := here.RuleFor(clients)
+		before, wasAdmitted := base.RuleFor(clients)
+		now, isStillAdmitted := there.RuleFor(clients)
+		outer, hasOuter := left.RuleFor(clients)
 		if !isAdmitted || wasAdmitted && !isStillAdmitted && !hasOuter {
 			continue
 		}
 
 		if wasAdmitted && isStillAdmitted {
-			rule = restrictRule(rule, before, now)
+			rule = grants.Restrict(rule, before, now)
 		}
 		rule.Clients, outer.Clients = clients, clients
 
-		_, isNamedHere := here.ruleOf(clients)
-		_, wasNamedThere := base.ruleOf(clients)
-		_, isNamedThere := there.ruleOf(clients)
+		_, isNamedHere := here.RuleOf(clients)
+		_, wasNamedThere := base.RuleOf(clients)
+		_, isNamedThere := there.RuleOf(clients)
 		isWanted := isNamedHere && (isNamedThere || !wasNamedThere)
 		if isWanted || !hasOuter || outer != rule {
 			left.Rules = append(left.Rules, rule)
@@ -257,46 +258,3 @@ func revokeRules(here, base, there volumeAccess) []catalog.ShareRule {
 
 	return left.Rules
 }
-
-func restrictRule(rule, base, there catalog.ShareRule) catalog.ShareRule {
-	rule.ReadOnly = rule.ReadOnly || there.ReadOnly && !base.ReadOnly
-	rule.Secure = rule.Secure || there.Secure && !base.Secure
-
-	order := squashOrder()
-	if slices.Index(order, there.Squash) > max(slices.Index(order, base.Squash), slices.Index(order, rule.Squash)) {
-		rule.Squash = there.Squash
-	}
-
-	if commonUID(base.AnonUID, there.AnonUID) != base.AnonUID {
-		rule.AnonUID = commonUID(rule.AnonUID, there.AnonUID)
-	}
-	if commonGID(base.AnonGID, there.AnonGID) != base.AnonGID {
-		rule.AnonGID = commonGID(rule.AnonGID, there.AnonGID)
-	}
-
-	return rule
-}
-
-// nobody is the user and the group with the fewest rights.
-const nobody = 65534
-
-// commonUID returns the anonymous user that may do only what both of two may do. Root may do everything.
-func commonUID(a, b uint32) uint32 {
-	if a == 0 || b == 0 {
-		return max(a, b)
-	}
-
-	return commonGID(a, b)
-}
-
-// commonGID is the same for groups, of which none includes another.
-func commonGID(a, b uint32) uint32 {
-	if a == b {
-		return a
-	}
-
-	return nobody
-}
-
-// allowsMore reports whether a rule lets its clients do something that another one does not.
-func allowsMore(rule, than catalog.ShareRule) bool { return restrictRule(rule, rule, than) != rule }

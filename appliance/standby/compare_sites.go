@@ -7,6 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/site"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -40,7 +41,7 @@ func (m *Manager) compareSites(st *catalog.State, point catalog.RecoveryPoint, g
 	}
 
 	parser := accessParser{m: m, st: st, promotion: g.ID}
-	c.access = accessMerge{here: accessOf(st, slices.Collect(maps.Keys(c.names))), there: parser.parse(s),
+	c.access = accessMerge{here: grants.SiteOf(st, slices.Collect(maps.Keys(c.names))), there: parser.parse(s),
 		add: !g.NoExports, widen: g.WidenAccess, isFailback: st.Pairing.FailingBack}
 	c.site, c.invalid = s, parser.invalid
 
@@ -62,7 +63,7 @@ func (g *accessMerge) fixAllHosts() {
 	for name := range g.here.Hosts {
 		g.fixedHosts[name] = true
 	}
-	for _, name := range slices.AppendSeq(g.here.namedGroups(), maps.Keys(g.here.Groups)) {
+	for _, name := range slices.AppendSeq(g.here.NamedGroups(), maps.Keys(g.here.Groups)) {
 		g.fixedGroups[name] = true
 	}
 }
@@ -71,17 +72,17 @@ func (g *accessMerge) fixAllHosts() {
 // count, because it is made of this site's own access.
 func sharedGroups(st *catalog.State, s site.Site) (names []string) {
 	if atLastPromotion, isKnown := unpackBaseline(st.Pairing.Baseline.Peer); isKnown {
-		names = atLastPromotion.namedGroups()
+		names = atLastPromotion.NamedGroups()
 	}
 	if sent, isSent := unpackBaseline(s.Baseline); isSent {
-		names = append(names, sent.namedGroups()...)
+		names = append(names, sent.NamedGroups()...)
 	}
 
 	return names
 }
 
 // baselines returns all that the other site is known to have admitted earlier, by this site's ids of the volumes.
-func baselines(st *catalog.State, s site.Site, g accessMerge) (all []siteAccess) {
+func baselines(st *catalog.State, s site.Site, g accessMerge) (all []grants.Site) {
 	if atLastPromotion, isKnown := unpackBaseline(st.Pairing.Baseline.Peer); isKnown {
 		all = append(all, atLastPromotion)
 	}
@@ -94,7 +95,7 @@ func baselines(st *catalog.State, s site.Site, g accessMerge) (all []siteAccess)
 		return all
 	}
 
-	base := siteAccess{Hosts: sent.Hosts, Groups: sent.Groups, Volumes: map[ids.Volume]volumeAccess{}}
+	base := grants.Site{Hosts: sent.Hosts, Groups: sent.Groups, Volumes: map[ids.Volume]grants.Volume{}}
 	for id, here := range g.here.Volumes {
 		source := id
 		if copied := st.Volumes[id].Standby; copied != nil {
@@ -124,7 +125,7 @@ func (g *accessMerge) keepOwnChanges(st *catalog.State) {
 			continue
 		}
 
-		g.settled[id] = !former.isEmpty()
+		g.settled[id] = !former.IsEmpty()
 		for _, base := range g.bases[1:] { // The first one is that of the last promotion.
 			delete(base.Volumes, id)
 		}
@@ -133,8 +134,8 @@ func (g *accessMerge) keepOwnChanges(st *catalog.State) {
 
 // presumedBaseline stands in if the other site has sent none: it is taken to have had this site's access. That does not
 // hold for an address group without a common member, because the plugins give each site a group of the same name.
-func presumedBaseline(g accessMerge) siteAccess {
-	base := g.here.usedPart(siteAccess{}).withoutSecrets()
+func presumedBaseline(g accessMerge) grants.Site {
+	base := withoutSecrets(g.here.UsedPart(grants.Site{}))
 
 	maps.DeleteFunc(base.Groups, func(name string, members []catalog.GroupMember) bool {
 		return !slices.ContainsFunc(members, func(m catalog.GroupMember) bool {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -80,7 +81,7 @@ func (s *simSite) exportRules(rules ...catalog.ShareRule) {
 // admitted describes all access of a site in few words.
 func (s *simSite) admitted() string {
 	names := map[ids.Volume]string{s.volume(diskA).ID: "A", s.volume(diskB).ID: "B", s.volume(share).ID: "files"}
-	a := accessOf(s.st, slices.Collect(maps.Keys(names))).usedPart(siteAccess{})
+	a := grants.SiteOf(s.st, slices.Collect(maps.Keys(names))).UsedPart(grants.Site{})
 
 	var lines []string
 	for item, text := range describeAccess(a, names) {

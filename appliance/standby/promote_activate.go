@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/settings"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -50,7 +51,7 @@ func (m *Manager) activate(ctx context.Context, g catalog.Promotion, point catal
 
 	baseline := catalog.AccessBaseline{Peer: packBaseline(withPeerVolumes(st, c.access.there, activated))}
 	if len(st.Pairing.Baseline.Own) == 0 {
-		baseline.Own = packBaseline(merged.usedPart(c.access.there))
+		baseline.Own = packBaseline(merged.UsedPart(c.access.there))
 	}
 	r.recordBaseline(baseline)
 
@@ -60,9 +61,9 @@ func (m *Manager) activate(ctx context.Context, g catalog.Promotion, point catal
 
 // withPeerVolumes returns the baseline of the other site, with its present access to some volumes. The others keep
 // theirs, because their revocations are not applied yet.
-func withPeerVolumes(st *catalog.State, there siteAccess, volumes []ids.Volume) siteAccess {
+func withPeerVolumes(st *catalog.State, there grants.Site, volumes []ids.Volume) grants.Site {
 	former, _ := unpackBaseline(st.Pairing.Baseline.Peer)
-	peer := siteAccess{Hosts: former.Hosts, Groups: former.Groups, Volumes: map[ids.Volume]volumeAccess{}}
+	peer := grants.Site{Hosts: former.Hosts, Groups: former.Groups, Volumes: map[ids.Volume]grants.Volume{}}
 
 	for id, v := range former.Volumes {
 		if _, exists := st.Volumes[id]; exists {

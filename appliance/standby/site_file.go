@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/site"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -27,7 +28,7 @@ func packSite(st *catalog.State, volumes []catalog.Volume) []byte {
 	s, isPaired, names, hosts := site.Of(st), map[ids.Volume]bool{}, map[string]bool{}, map[string]bool{}
 	for _, v := range volumes {
 		isPaired[v.ID], names[v.Name] = true, true
-		for _, m := range volumeAccessOf(st, v.ID).split().Maps {
+		for _, m := range grants.VolumeOf(st, v.ID).Split().Maps {
 			hosts[m.Host] = true
 		}
 	}

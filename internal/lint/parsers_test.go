@@ -34,7 +34,7 @@ var ownParsing = map[string]string{
 		appliance/monitor/receivers.go appliance/setup/machine.go appliance/setup/without_page.go
 		appliance/storage/diskencryption/key_server_clients.go appliance/storage/diskencryption/key_server_external.go
 		cluster/web_certificate.go internal/catalog/node_links.go internal/catalog/node_listeners.go
-		internal/private/url.go appliance/change/grants/grants.go`,
+		internal/private/url.go`,
 }
 
 func TestUsersValuesHaveOneParser(t *testing.T) {

@@ -14,7 +14,7 @@ type plantedFault struct{ trial, file, right, wrong string }
 
 var plantedFaults = []plantedFault{
 	{"new secret", "appliance/change/harms/harms.go",
-		"l.outdates != nil", "!ON && SAME"},
+		"l.Outdates != nil", "!ON && SAME"},
 	{"drain with a lone host", "appliance/nodes/harms.go",
 		"case in.Body.Cancel:", "case in.Body.Cancel || ON:"},
 	{"replacement of the node with the repository", "appliance/admin/harms_guards.go",

@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/appliance/nodes/tune"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -102,13 +103,14 @@ func ruleAccess(rule catalog.LoginRule, target string, number uint16) access {
 // volumeAccesses returns the access of each host of a volume, and then that of its export's own rule. The parameter
 // common is the target of mapped volumes.
 func volumeAccesses(st *catalog.State, v catalog.Volume, common string) (all []access) {
-	for _, m := range st.Maps[v.ID] {
-		rule := st.Hosts[m.Host].Rule()
-		rule.Host, rule.ReadOnly = m.Host, m.ReadOnly
-		all = append(all, ruleAccess(rule, common, m.LUN))
-	}
-	for _, rule := range st.TargetRules(v.ID) {
-		all = append(all, ruleAccess(rule, targets.TargetName(v.Name), st.Exports[v.ID].LUN))
+	granted := grants.VolumeOf(st, v.ID)
+
+	for _, rule := range granted.LoginRules(st) {
+		if m, isMapped := granted.MapTo(rule.Host); isMapped {
+			all = append(all, ruleAccess(rule, common, m.LUN))
+		} else {
+			all = append(all, ruleAccess(rule, targets.TargetName(v.Name), granted.Export.LUN))
+		}
 	}
 
 	for i, a := range all {

@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/change/requests"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/input"
 )
 
@@ -20,7 +21,7 @@ func hostsAfter(st *catalog.State, w api.NewLUN, old catalog.Export) (hosts []ca
 		return nil, err
 	}
 
-	readOnly := readOnlyHosts(old)
+	readOnly := grants.ReadOnlyHosts(old)
 	if w.ReadOnlyHosts != nil {
 		readOnly = *w.ReadOnlyHosts
 		if i := slices.IndexFunc(readOnly, func(name string) bool { return !slices.Contains(names, name) }); i >= 0 {
@@ -94,17 +95,6 @@ func hostsListedIn(st *catalog.State, typed []string, e catalog.Export) (names [
 	return names, nil
 }
 
-func readOnlyHosts(e catalog.Export) []string {
-	names := []string{}
-	for _, h := range e.Hosts {
-		if h.ReadOnly {
-			names = append(names, h.Name)
-		}
-	}
-
-	return names
-}
-
 // withHosts completes the export e, which the call w makes of the export old, with its hosts. It refuses CHAP or
 // addresses that would hold for nobody, because the caller would rely on them.
 func withHosts(st *catalog.State, w api.NewLUN, old, e catalog.Export) (_ catalog.Export, err error) {
@@ -169,7 +159,7 @@ func (b *Backend) MayNameHosts(ctx context.Context, v catalog.Volume, e catalog.
 func (b *Backend) exportToHosts(ctx context.Context, request string, v catalog.Volume, w api.NewMap,
 	hosts []string) (api.Map, error) {
 	lun, err := b.changeExport(ctx, request, v.ID.String(), func(old catalog.Export) (api.NewLUN, error) {
-		readOnly := readOnlyHosts(old)
+		readOnly := grants.ReadOnlyHosts(old)
 		change := api.NewLUN{Volume: v.Name, Change: true, Hosts: slices.Concat(old.HostNames(), hosts),
 			ReadOnlyHosts: &readOnly}
 

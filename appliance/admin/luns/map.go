@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/change/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -77,15 +78,6 @@ func hostsOfRequest(w api.NewMap) ([]string, error) {
 	return w.Hosts, nil
 }
 
-func mapOf(st *catalog.State, v ids.Volume, host string) (_ catalog.Mapping, isMapped bool) {
-	i := slices.IndexFunc(st.Maps[v], func(m catalog.Mapping) bool { return m.Host == host })
-	if i < 0 {
-		return catalog.Mapping{}, false
-	}
-
-	return st.Maps[v][i], true
-}
-
 // mayKeepOrChange compares a request with the access that one of its hosts has. Only a change alters that.
 func mayKeepOrChange(v catalog.Volume, w api.NewMap, host string, hasVolume, isReadOnly bool) error {
 	command := fmt.Sprintf("pmsapp lun map %s %s", v.Name, host)
@@ -121,7 +113,7 @@ func (b *Backend) addMaps(ctx context.Context, request string, v catalog.Volume,
 	var commands []catalog.Body
 	for i, host := range hosts {
 		w.Host = host
-		old, isMapped := mapOf(then, v.ID, host)
+		old, isMapped := grants.VolumeOf(then, v.ID).MapTo(host)
 		if err := cmp.Or(MayMap(then, v, w), mayKeepOrChange(v, w, host, isMapped, old.ReadOnly)); err != nil {
 			return nil, err
 		}
@@ -149,7 +141,7 @@ func (b *Backend) addMaps(ctx context.Context, request string, v catalog.Volume,
 // changeMap sets whether a host may write. The host's sessions end first, so that no write is under way afterwards.
 func (b *Backend) changeMap(ctx context.Context, request string, v catalog.Volume, w api.NewMap) error {
 	st := b.Cluster.State()
-	m, isMapped := mapOf(st, v.ID, w.Host)
+	m, isMapped := grants.VolumeOf(st, v.ID).MapTo(w.Host)
 	if err := cmp.Or(MayMap(st, v, w), mayKeepOrChange(v, w, w.Host, isMapped, m.ReadOnly),
 		requests.MayWrite(st, catalog.ExportHostsSince, "changing a mapping")); err != nil {
 		return err
@@ -179,18 +171,18 @@ func (b *Backend) showNewMaps(before *catalog.State, v catalog.Volume, hosts []s
 
 	var warnings, hints []string
 	for _, host := range hosts {
-		m, isMapped := mapOf(st, v.ID, host)
+		m, isMapped := grants.VolumeOf(st, v.ID).MapTo(host)
 		if !isMapped {
 			return api.Map{}, errUndoneSince(v.Name + " was mapped to " + host)
 		}
 
-		if _, wasMapped := mapOf(before, v.ID, host); !wasMapped || isRepeated {
+		if _, wasMapped := grants.VolumeOf(before, v.ID).MapTo(host); !wasMapped || isRepeated {
 			warnings = append(warnings, reuseWarning(before, v, m))
 			hints = append(hints, numberHint(before, v, m), reservationHint(before, v, m))
 		}
 	}
 
-	first, _ := mapOf(st, v.ID, hosts[0])
+	first, _ := grants.VolumeOf(st, v.ID).MapTo(hosts[0])
 	out := b.ShowMap(st, v.ID, first)
 	out.Warning, out.Hint = joinSentences(warnings), joinSentences(hints)
 

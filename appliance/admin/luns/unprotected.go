@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
@@ -44,10 +45,7 @@ func protectCommand(st *catalog.State, v catalog.Volume) (command, arguments str
 		return (rule.CHAP.User == "" || rule.CHAP.User == string(rule.CHAP.Secret)) &&
 			st.Allowed(rule.From).IsOpen()
 	}
-	rules := st.TargetRules(v.ID)
-	for _, m := range st.Maps[v.ID] {
-		rules = append(rules, st.Hosts[m.Host].Rule())
-	}
+	rules := grants.VolumeOf(st, v.ID).LoginRules(st)
 	if i := slices.IndexFunc(rules, isOpen); i >= 0 && rules[i].Host != "" {
 		return "pmsapp host set ", rules[i].Host + where
 	} else if i >= 0 {

@@ -1,31 +1,28 @@
-// Package harms compares two states of the catalog, and finds what the change between them harms: which hosts lose a
-// volume that they use, and where access becomes wider. It goes by effect, so a new call is covered without a change
-// here. It does no I/O and keeps no state. docs/adr/harms.md has the argument.
+// Package harms finds what the change between two states of the catalog harms: which hosts lose a volume that they use,
+// and where access becomes wider. Package grants compares the states, so a new call is covered without a change here.
+// It does no I/O and keeps no state. docs/adr/harms.md has the argument.
 package harms
 
 import (
 	"cmp"
 	"fmt"
 	"maps"
-	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // Use says that a host uses a volume, or one of its snapshots, or has done so until a moment ago.
 type Use struct {
-	Volume    ids.Volume
-	Snapshot  ids.ID // zero for the volume itself
-	Host      string // what people call it
-	Initiator string // in lower case; empty for a client of NFS
-	Address   netip.Addr
-	// These say how its session has logged in (api.Session).
-	RequiresCHAP, IsMutual, HasOutdatedSecret bool
+	grants.Client
+	Volume   ids.Volume
+	Snapshot ids.ID // zero for the volume itself
+	Host     string // what people call it
 	// ExpiresIn is how much longer the use counts, if its connection has ended. It is 0 while that is open.
 	ExpiresIn time.Duration
 }
@@ -48,11 +45,8 @@ func (u Usage) byVolume() map[ids.Volume][]Use {
 
 // Of returns the harms of a change. It calls usage only if the change takes some access away.
 func Of(before, after *catalog.State, usage func() Usage) []api.Harm {
-	before, after = catalog.AccessChanges(before, after)
-	was, is := grantsOf(before), grantsOf(after)
-
-	losses := slices.Concat(lunLosses(was, is), shareLosses(before, after))
-	losses = slices.DeleteFunc(losses, func(l loss) bool { return before.IsSuspended(l.volume) })
+	d := grants.Compare(before, after)
+	losses := slices.DeleteFunc(d.Losses(), func(l grants.Loss) bool { return before.IsSuspended(l.Volume) })
 
 	var all []api.Harm
 	if len(losses) > 0 {
@@ -60,15 +54,7 @@ func Of(before, after *catalog.State, usage func() Usage) []api.Harm {
 		all = slices.Concat(cutHosts(losses, known), outdatedLogins(losses, known))
 	}
 
-	wider := widenings{}
-	wider.compareGrants(was, is)
-	for id, share := range after.Shares {
-		if former := before.Shares[id].Rules; !slices.Equal(former, share.Rules) {
-			wider.compareRules(after.Volumes[id].Name, former, share.Rules)
-		}
-	}
-
-	return slices.Concat(all, wider.harms(), settingHarms(before, after))
+	return slices.Concat(all, ofWidenings(d.Widenings()), settingHarms(before, after))
 }
 
 // WithoutAccess returns a state in which no host has access to a volume. It is only meant for Of.
@@ -87,34 +73,16 @@ func WithoutAccess(st *catalog.State, v ids.Volume) *catalog.State {
 
 // OfNewExport returns the harms of the export that a volume is to get after its creation.
 func OfNewExport(st *catalog.State, volume string, e catalog.Export) []api.Harm {
-	w := widenings{}
-	if own, exists := catalog.RuleFor(st.ExportRules(e), ""); exists {
-		w.compareGrants(nil, map[grantKey]grant{{}: grantOf(st, volume, own)})
-	}
-
-	return w.harms()
+	return ofWidenings(grants.WideningsOfNew(st, volume, grants.Volume{Export: &e}))
 }
 
 // OfNewRules is OfNewExport for a share.
 func OfNewRules(share string, rules []catalog.ShareRule) []api.Harm {
-	w := widenings{}
-	w.compareRules(share, nil, rules)
-
-	return w.harms()
-}
-
-// loss is access to a volume or a snapshot that a change takes away.
-type loss struct {
-	volume   ids.Volume
-	snapshot ids.ID
-	name     string
-	hits     func(Use) bool
-	// outdates tells whether a session goes on, but could not log in again. It is nil for a share.
-	outdates func(Use) bool
+	return ofWidenings(grants.WideningsOfNew(&catalog.State{}, share, grants.Volume{Rules: rules}))
 }
 
 // cutHosts returns one harm for the hosts that are known to lose something, and one for each reason for uncertainty.
-func cutHosts(losses []loss, usage Usage) (all []api.Harm) {
+func cutHosts(losses []grants.Loss, usage Usage) (all []api.Harm) {
 	uses := usage.byVolume()
 
 	var hosts, volumes []string
@@ -123,16 +91,16 @@ func cutHosts(losses []loss, usage Usage) (all []api.Harm) {
 
 	for _, l := range losses {
 		isHit := false
-		for _, u := range uses[l.volume] {
-			if u.Snapshot == l.snapshot && l.hits(u) {
+		for _, u := range uses[l.Volume] {
+			if u.Snapshot == l.Snapshot && l.Cuts(u.Client) {
 				hosts, waits, isHit = append(hosts, u.Host), append(waits, u.ExpiresIn), true
 			}
 		}
 
 		if isHit {
-			volumes = append(volumes, l.name)
-		} else if why := usage.Uncertainty(l.volume); why != "" {
-			uncertain[why] = append(uncertain[why], l.name)
+			volumes = append(volumes, l.Name)
+		} else if why := usage.Uncertainty(l.Volume); why != "" {
+			uncertain[why] = append(uncertain[why], l.Name)
 		}
 	}
 
@@ -159,15 +127,15 @@ func cutHosts(losses []loss, usage Usage) (all []api.Harm) {
 }
 
 // outdatedLogins returns the harm to the hosts that keep their sessions, but would be refused at their next login.
-func outdatedLogins(losses []loss, usage Usage) []api.Harm {
+func outdatedLogins(losses []grants.Loss, usage Usage) []api.Harm {
 	var hosts, volumes []string
 
 	uses := usage.byVolume()
 
 	for _, l := range losses {
-		for _, u := range uses[l.volume] {
-			if u.Snapshot == l.snapshot && l.outdates != nil && !l.hits(u) && l.outdates(u) {
-				hosts, volumes = append(hosts, u.Host), append(volumes, l.name)
+		for _, u := range uses[l.Volume] {
+			if u.Snapshot == l.Snapshot && l.Outdates != nil && !l.Cuts(u.Client) && l.Outdates(u.Client) {
+				hosts, volumes = append(hosts, u.Host), append(volumes, l.Name)
 			}
 		}
 	}
@@ -183,43 +151,27 @@ func outdatedLogins(losses []loss, usage Usage) []api.Harm {
 	return []api.Harm{{Kind: api.CutsHost, Text: text, Hosts: hosts, Volumes: volumes}}
 }
 
-// widening is one way in which access becomes wider, for one host or for the exports of volumes.
-type widening struct{ host, effect string }
+// ofWidenings returns one harm for all widenings with the same host and effect.
+func ofWidenings(widenings []grants.Widening) (all []api.Harm) {
+	type key struct{ host, effect string }
 
-// widened says what a widening concerns.
-type widened struct {
-	volumes    []string
-	initiators []string // those that nothing but their names protects
-}
-
-type widenings map[widening]widened
-
-// add records a widening if a condition holds. The effect completes a sentence such as "vm1 would ...".
-func (w widenings) add(condition bool, host, volume, effect string) {
-	if condition {
-		key := widening{host, effect}
-		w[key] = widened{append(w[key].volumes, volume), w[key].initiators}
+	volumes, initiators := map[key][]string{}, map[key][]string{}
+	for _, w := range widenings {
+		k := key{w.Host, w.Effect}
+		volumes[k], initiators[k] = append(volumes[k], w.Volume), w.Initiators
 	}
-}
 
-// addNamesAlone records that a new host or export would admit initiators without an address or CHAP.
-func (w widenings) addNamesAlone(host string, g grant) {
-	key := widening{host, "admit every machine that claims the name " + humanize.Listed(g.initiators, "or")}
-	w[key] = widened{append(w[key].volumes, g.name), g.initiators}
-}
+	for k, names := range volumes {
+		h := api.Harm{Kind: api.WidensAccess, Volumes: distinct(names), Initiators: initiators[k]}
 
-func (w widenings) harms() (all []api.Harm) {
-	for key, what := range w {
-		h := api.Harm{Kind: api.WidensAccess, Volumes: distinct(what.volumes), Initiators: what.initiators}
-
-		subject := "the host " + key.host
-		if key.host != "" {
-			h.Hosts = []string{key.host} // It may have no volume.
+		subject := "the host " + k.host
+		if k.host != "" {
+			h.Hosts = []string{k.host} // It may have no volume.
 		} else {
 			subject = humanize.Names(h.Volumes)
 		}
 
-		h.Text = subject + " would " + key.effect
+		h.Text = subject + " would " + k.effect
 		all = append(all, h)
 	}
 

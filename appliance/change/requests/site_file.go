@@ -5,8 +5,9 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/change/grants"
+	"github.com/pmsapp/pmsapp/appliance/change/harms"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/whatif/rehearsal"
 )
 
@@ -41,17 +42,17 @@ func (p Proposer) refuseFileStep(ctx context.Context, command catalog.Body, befo
 		return nil
 	}
 
-	if err := grants.RefuseLossOfLastAdmin(before, after); err != nil {
+	if err := harms.RefuseLossOfLastAdmin(before, after); err != nil {
 		return err
 	}
 
 	// The refusal also names the other harms, such as the hosts that are connected.
-	harms := grants.HarmsOfFileStep(before, after)
-	if err := api.RefuseHarms(ctx, harms...); err == nil {
+	ofStep := harms.OfFileStep(before, after)
+	if err := api.RefuseHarms(ctx, ofStep...); err == nil {
 		return nil
 	}
 
-	return api.RefuseHarms(ctx, append(api.HarmsIn(p.refuseEffects(ctx, command, before, after)), harms...)...)
+	return api.RefuseHarms(ctx, append(api.HarmsIn(p.refuseEffects(ctx, command, before, after)), ofStep...)...)
 }
 
 // withRevocations adds the record of the access that a caller's command removes. What plugins remove is in no file.
@@ -66,7 +67,8 @@ func (p Proposer) withRevocations(ctx context.Context, c catalog.Command) catalo
 		return c // The catalog is going to refuse it.
 	}
 
-	record, isAny := grants.Revoked(before, after)
+	revocations, isAny := grants.Compare(before, after).Revocations()
+	record := catalog.RecordRevocations{Revocations: revocations}
 	if ctx.Value(deletingKey{}) != nil {
 		// This access was in force to the end, so an earlier revocation of it is void, too.
 		record.AreLifted = true

@@ -1,4 +1,4 @@
-package grants
+package harms
 
 import (
 	"net/netip"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -64,12 +65,11 @@ func TestReturnOfARemovedPartOfTheSetupIsAHarm(t *testing.T) {
 		with, without := wholeSetup(), wholeSetup()
 		remove(without)
 
-		if got := append(HarmsOfFileStep(with, without), HarmsOfFileStep(without, with)...); len(got) > 0 {
+		if got := append(OfFileStep(with, without), OfFileStep(without, with)...); len(got) > 0 {
 			t.Errorf("expected no harm in removing %s, or in adding it for the first time, got %v", what, got)
 		}
 
-		record, _ := Revoked(with, without)
-		without.Revocations = record.Revocations
+		without.Revocations, _ = grants.Compare(with, without).Revocations()
 
 		want := []string{"the file brings back " + what + ", which was removed"}
 		if got := textsOf(api.WidensAccess, without, with); !slices.Equal(got, want) {
@@ -89,13 +89,13 @@ func TestReturnOfTheConfiguredVirtualAddressIsAHarm(t *testing.T) {
 		return &st
 	}
 
-	if _, isAny := Revoked(&catalog.State{}, at(configured, "")); isAny {
+	if _, isAny := grants.Compare(&catalog.State{}, at(configured, "")).Revocations(); isAny {
 		t.Error("expected that a first address, or one that stays the same, revokes nothing")
 	}
 
 	unfinished, finished := at(second, configured), at(second, "")
-	record, _ := Revoked(&catalog.State{}, unfinished)
-	unfinished.Revocations, finished.Revocations = record.Revocations, record.Revocations
+	record, _ := grants.Compare(&catalog.State{}, unfinished).Revocations()
+	unfinished.Revocations, finished.Revocations = record, record
 
 	want := []string{"the file brings back the address " + configured + ", which was removed"}
 	for when, st := range map[string]*catalog.State{"before": unfinished, "after": finished} {
@@ -104,7 +104,7 @@ func TestReturnOfTheConfiguredVirtualAddressIsAHarm(t *testing.T) {
 		}
 	}
 
-	if got := HarmsOfFileStep(finished, at(third, second)); len(got) > 0 {
+	if got := OfFileStep(finished, at(third, second)); len(got) > 0 {
 		t.Errorf("expected no harm in an address that the cluster never had, got %v", got)
 	}
 }

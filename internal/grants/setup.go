@@ -19,10 +19,10 @@ const (
 )
 
 const (
-	urlRight         = "url" // a URL may be a secret, so its value is a short hash
-	recipientRight   = "recipient"
-	destinationRight = "destination"
-	serverRight      = "server"
+	urlRight         RightKind = "url" // a URL may be a secret, so its value is a short hash
+	recipientRight   RightKind = "recipient"
+	destinationRight RightKind = "destination"
+	serverRight      RightKind = "server"
 )
 
 // addSetup adds the owners that are no clients.

@@ -1,4 +1,4 @@
-package grants
+package harms
 
 import (
 	"net/netip"
@@ -8,11 +8,12 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// site has one owner of each kind. A test changes its fields, and then makes a state of it.
-type site struct {
+// owners has one owner of each kind. A test changes its fields, and then makes a state of it.
+type owners struct {
 	anna, bob catalog.User // without a role, the user does not exist
 	host      catalog.Host
 	members   []catalog.GroupMember
@@ -23,8 +24,8 @@ type site struct {
 
 func networks(text string) []netip.Prefix { return []netip.Prefix{netip.MustParsePrefix(text)} }
 
-func stateAfter(change func(*site)) *catalog.State {
-	s := site{
+func stateAfter(change func(*owners)) *catalog.State {
+	s := owners{
 		anna: catalog.User{Name: "anna", Role: "admin"},
 		bob:  catalog.User{Name: "bob", Role: "operator"},
 		host: catalog.Host{Name: "esx1", IQNs: []string{"iqn.a", "iqn.b"}, CHAPSecret: []byte("first"),
@@ -61,11 +62,11 @@ func stateAfter(change func(*site)) *catalog.State {
 	return st
 }
 
-func unchanged(*site) {}
+func unchanged(*owners) {}
 
 // textsOf returns the texts of the harms of one kind that a change has as a step of a file.
 func textsOf(kind api.HarmKind, before, after *catalog.State) (texts []string) {
-	for _, h := range HarmsOfFileStep(before, after) {
+	for _, h := range OfFileStep(before, after) {
 		if h.Kind == kind {
 			texts = append(texts, h.Text)
 		}
@@ -75,19 +76,21 @@ func textsOf(kind api.HarmKind, before, after *catalog.State) (texts []string) {
 }
 
 func TestRemovedAccessIsAHarmAndSoIsItsReturn(t *testing.T) {
-	for what, remove := range map[string]func(*site){
-		"the user bob":                            func(s *site) { s.bob.Role = "" },
-		"the role operator of the user bob":       func(s *site) { s.bob.Role = "read-only" },
-		"the role admin of the user anna":         func(s *site) { s.anna.Role = "operator" },
-		"the host esx1":                           func(s *site) { s.host.Name = "other" },
-		"the initiator iqn.b of the host esx1":    func(s *site) { s.host.IQNs = s.host.IQNs[:1] },
-		"the member pc1 of the address group lab": func(s *site) { s.members = nil },
-		"the export of own":                       func(s *site) { s.export = nil },
-		"the host esx2 of the export of own":      func(s *site) { s.export.Hosts = s.export.Hosts[:1] },
-		"the map of mapped to esx1":               func(s *site) { s.maps = nil },
-		"the rule of docs for 192.0.2.0/24":       func(s *site) { s.rules = nil },
+	for what, remove := range map[string]func(*owners){
+		"the user bob":                            func(s *owners) { s.bob.Role = "" },
+		"the role operator of the user bob":       func(s *owners) { s.bob.Role = "read-only" },
+		"the role admin of the user anna":         func(s *owners) { s.anna.Role = "operator" },
+		"the host esx1":                           func(s *owners) { s.host.Name = "other" },
+		"the initiator iqn.b of the host esx1":    func(s *owners) { s.host.IQNs = s.host.IQNs[:1] },
+		"the member pc1 of the address group lab": func(s *owners) { s.members = nil },
+		"the export of own":                       func(s *owners) { s.export = nil },
+		"the host esx2 of the export of own":      func(s *owners) { s.export.Hosts = s.export.Hosts[:1] },
+		"the map of mapped to esx1":               func(s *owners) { s.maps = nil },
+		"the rule of docs for 192.0.2.0/24":       func(s *owners) { s.rules = nil },
 
-		"the address 192.0.2.0/25 of the host esx1": func(s *site) { s.host.From.Networks = networks("192.0.2.7/32") },
+		"the address 192.0.2.0/25 of the host esx1": func(s *owners) {
+			s.host.From.Networks = networks("192.0.2.7/32")
+		},
 	} {
 		with, without := stateAfter(unchanged), stateAfter(remove)
 
@@ -100,8 +103,7 @@ func TestRemovedAccessIsAHarmAndSoIsItsReturn(t *testing.T) {
 			t.Errorf("expected no harm in giving %s for the first time, got %q", what, got)
 		}
 
-		record, _ := Revoked(with, without)
-		without.Revocations = record.Revocations
+		without.Revocations, _ = grants.Compare(with, without).Revocations()
 
 		want = []string{"the file brings back " + what + ", which was removed"}
 		if got := textsOf(api.WidensAccess, without, with); !slices.Equal(got, want) {
@@ -111,11 +113,11 @@ func TestRemovedAccessIsAHarmAndSoIsItsReturn(t *testing.T) {
 }
 
 func TestLossOfWriteAccessIsAHarm(t *testing.T) {
-	for whose, restrict := range map[string]func(*site){
-		"the export of own":                 func(s *site) { s.export.ReadOnly = true },
-		"esx2 to own":                       func(s *site) { s.export.Hosts[1].ReadOnly = true },
-		"the map of mapped to esx1":         func(s *site) { s.maps[0].ReadOnly = true },
-		"the rule of docs for 192.0.2.0/24": func(s *site) { s.rules[0].ReadOnly = true },
+	for whose, restrict := range map[string]func(*owners){
+		"the export of own":                 func(s *owners) { s.export.ReadOnly = true },
+		"esx2 to own":                       func(s *owners) { s.export.Hosts[1].ReadOnly = true },
+		"the map of mapped to esx1":         func(s *owners) { s.maps[0].ReadOnly = true },
+		"the rule of docs for 192.0.2.0/24": func(s *owners) { s.rules[0].ReadOnly = true },
 	} {
 		writable, readOnly := stateAfter(unchanged), stateAfter(restrict)
 
@@ -124,37 +126,36 @@ func TestLossOfWriteAccessIsAHarm(t *testing.T) {
 			t.Errorf("expected %q, got %q", want, got)
 		}
 
-		if got := HarmsOfFileStep(readOnly, readOnly); len(got) > 0 {
+		if got := OfFileStep(readOnly, readOnly); len(got) > 0 {
 			t.Errorf("expected no harm while %s stays read-only, got %v", whose, got)
 		}
 	}
 }
 
 func TestWiderAccessRevokesNothing(t *testing.T) {
-	for name, widen := range map[string]func(*site){
+	for name, widen := range map[string]func(*owners){
 		"no change":        unchanged,
-		"a higher role":    func(s *site) { s.bob.Role = "admin" },
-		"a larger network": func(s *site) { s.host.From.Networks = networks("192.0.2.0/24") },
-		"any address":      func(s *site) { s.host.From.Networks = nil },
-		"any host":         func(s *site) { s.export.Hosts = nil },
+		"a higher role":    func(s *owners) { s.bob.Role = "admin" },
+		"a larger network": func(s *owners) { s.host.From.Networks = networks("192.0.2.0/24") },
+		"any address":      func(s *owners) { s.host.From.Networks = nil },
+		"any host":         func(s *owners) { s.export.Hosts = nil },
 	} {
 		before, after := stateAfter(unchanged), stateAfter(widen)
 
-		_, isRevoked := Revoked(before, after)
-		if harms := HarmsOfFileStep(before, after); isRevoked || len(harms) > 0 {
+		_, isRevoked := grants.Compare(before, after).Revocations()
+		if harms := OfFileStep(before, after); isRevoked || len(harms) > 0 {
 			t.Errorf("%s: expected no revocation and no harm, got %t and %v", name, isRevoked, harms)
 		}
 	}
 }
 
 func TestNewSecretIsHarmlessButTheReturnOfTheFormerIsNot(t *testing.T) {
-	former, rotated := stateAfter(unchanged), stateAfter(func(s *site) { s.host.CHAPSecret = []byte("second") })
-	if harms := HarmsOfFileStep(former, rotated); len(harms) > 0 {
+	former, rotated := stateAfter(unchanged), stateAfter(func(s *owners) { s.host.CHAPSecret = []byte("second") })
+	if harms := OfFileStep(former, rotated); len(harms) > 0 {
 		t.Errorf("expected no harm in a new secret, got %v", harms)
 	}
 
-	record, _ := Revoked(former, rotated)
-	rotated.Revocations = record.Revocations
+	rotated.Revocations, _ = grants.Compare(former, rotated).Revocations()
 
 	got := textsOf(api.WidensAccess, rotated, former)
 	if len(got) != 1 || !strings.Contains(got[0], "a CHAP secret of the host esx1") {
@@ -163,8 +164,8 @@ func TestNewSecretIsHarmlessButTheReturnOfTheFormerIsNot(t *testing.T) {
 }
 
 func TestOnlyTheLastAdminMustStay(t *testing.T) {
-	one, none := stateAfter(unchanged), stateAfter(func(s *site) { s.anna.Role = "operator" })
-	two := stateAfter(func(s *site) { s.bob.Role = "admin" })
+	one, none := stateAfter(unchanged), stateAfter(func(s *owners) { s.anna.Role = "operator" })
+	two := stateAfter(func(s *owners) { s.bob.Role = "admin" })
 
 	if RefuseLossOfLastAdmin(one, none) == nil {
 		t.Error("expected a refusal for the last admin")

@@ -7,8 +7,9 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/change/grants"
+	"github.com/pmsapp/pmsapp/appliance/change/harms"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/grants"
 	"github.com/pmsapp/pmsapp/internal/whatif"
 	"github.com/pmsapp/pmsapp/internal/whatif/rehearsal"
 )
@@ -74,11 +75,11 @@ func (p Proposer) refuseEffect(ctx context.Context, e effect) error {
 	}
 
 	if _, isStep := api.FileStepOf(ctx); isStep {
-		if err := grants.RefuseLossOfLastAdmin(e.before, e.after); err != nil {
+		if err := harms.RefuseLossOfLastAdmin(e.before, e.after); err != nil {
 			return err
 		}
 
-		all = append(all, grants.HarmsOfFileStep(e.before, e.after)...)
+		all = append(all, harms.OfFileStep(e.before, e.after)...)
 	}
 
 	if err := api.RefuseHarms(ctx, all...); err != nil {
@@ -94,7 +95,8 @@ func withRevocations(ctx context.Context, c catalog.Command, e effect) catalog.C
 		return c
 	}
 
-	record, isAny := grants.Revoked(e.before, e.after)
+	revocations, isAny := grants.Compare(e.before, e.after).Revocations()
+	record := catalog.RecordRevocations{Revocations: revocations}
 	if api.ServerCallOf(ctx).IsDeleting {
 		// This access was in force to the end, so an earlier revocation of it is void, too.
 		record.AreLifted = true

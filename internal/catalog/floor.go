@@ -4,7 +4,7 @@ import "github.com/pmsapp/pmsapp/internal/ids"
 
 // Floor is the oldest catalog version at which this program serves. Code that runs only at or above it may use the
 // features up to that version without asking (DESIGN.md, "The floor").
-const Floor = 26
+const Floor = 27
 
 // OldestProgram is the newest catalog version of the oldest program that may run beside this one, which is that of the
 // previous release.

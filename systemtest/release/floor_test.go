@@ -39,7 +39,7 @@ func TestFormerProgramRemovesANodeThatBlocksTheRaise(t *testing.T) {
 	restartTogether(c, survivors, now)
 	awaitVersion(c, catalog.Floor)
 	files.kept(t, c)
-	c.Refuses("needs the upgrade to be finished", "encryption guest-compression on --yes")
+	c.Refuses("needs the upgrade to be finished", "share quota share 1G")
 
 	restartTogether(c, survivors, newest)
 	awaitVersion(c, catalog.Floor)

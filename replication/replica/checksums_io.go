@@ -86,7 +86,7 @@ func (r *replica) readForRepair(b []byte, off int64) error {
 	err := r.read(b, off, checksum.Inspect)
 
 	isConclusive := err == nil || errors.Is(err, checksum.ErrMismatch)
-	if !isConclusive || !r.formats().mayMarkCorruption() || !r.sums.IsWholeBlocks(off, int64(len(b))) {
+	if !isConclusive || !r.sums.IsWholeBlocks(off, int64(len(b))) {
 		return err
 	}
 

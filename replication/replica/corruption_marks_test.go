@@ -179,18 +179,3 @@ func TestFailedWriteLeavesABlockThatIsKnownToBeCorruptUnreadable(t *testing.T) {
 		})
 	}
 }
-
-func TestNothingIsMarkedBeforeTheUpgradeIsFinished(t *testing.T) {
-	p := newProved(t)
-	p.isTooOld.Store(true)
-	p.write(0, random(256<<10))
-	p.damage(fileData, markedOffset+100, 1, 1)
-
-	before, _ := os.ReadFile(p.path(checksum.FileName))
-	err := p.readForRepair(markedOffset)
-	after, _ := os.ReadFile(p.path(checksum.FileName))
-
-	if err == nil || len(before) == 0 || !bytes.Equal(before, after) {
-		t.Errorf("the read returned %v, want an error that leaves the checksum file as it was", err)
-	}
-}

@@ -8,6 +8,9 @@ import (
 
 // This file has the formats that pools and replicas write only after the cluster's upgrade is finished. Until then a
 // node may go back to an older program. A new format needs a function here, and no new field in Config.
+//
+// A node below catalog.Floor accepts no session, but its pools are open. So a format up to the floor keeps its function
+// only if a pool may write it by itself: in the background, or when it is closed.
 
 // hasAES says that the processor has instructions for AES.
 var hasAES = cpu.X86.HasAES || cpu.ARM64.HasAES
@@ -17,24 +20,16 @@ type allowedFormats func(version int) bool
 
 func (f allowedFormats) mayWrite(version int) bool { return f != nil && f(version) }
 
-// mayGrow reports whether a pool may grow with its block device, after which older programs cannot open it.
-func (f allowedFormats) mayGrow() bool { return f.mayWrite(catalog.PoolGrowthSince) }
+// mayChangeDevice reports whether a pool may grow with its block device, and write a partition table on a whole disk.
+func (f allowedFormats) mayChangeDevice() bool { return f.mayWrite(catalog.Floor) }
 
-// mayPartition reports whether a pool on a whole disk may write its partition table.
-func (f allowedFormats) mayPartition() bool { return f.mayWrite(catalog.PoolPartitionSince) }
-
-// mayRecordGrains reports whether replicas may store which blocks of a region were written or missed. Older programs
-// do not keep such records up to date. It also allows Close to pause a pool move, whose copies older programs would
-// never free, and checkpoints in undo logs.
+// mayRecordGrains reports whether replicas may write stop records, the progress of pool moves, and checkpoints in undo
+// logs. Older programs do not keep such records up to date.
 func (f allowedFormats) mayRecordGrains() bool { return f.mayWrite(catalog.DigestsSince) }
 
 // mayWriteCopies reports whether pools may keep second copies of their superblocks and epochs, which older programs do
 // not keep up to date.
 func (f allowedFormats) mayWriteCopies() bool { return f.mayWrite(catalog.PoolCopiesSince) }
-
-// mayMarkCorruption reports whether checksum files may have corruption marks, which older programs would not remove
-// durably.
-func (f allowedFormats) mayMarkCorruption() bool { return f.mayWrite(catalog.CorruptionMarksSince) }
 
 // mayScrambleLogs reports whether new undo logs may be scrambled, which older programs cannot read. Without
 // instructions for AES that would take longer than the zeros that it saves.
@@ -50,9 +45,6 @@ func (f allowedFormats) mayHashBlocks() bool { return f.mayWrite(catalog.Durable
 func (f allowedFormats) mayGrowChecksumLogs() bool {
 	return f.mayWrite(catalog.GrowingChecksumLogsSince)
 }
-
-// mayRecordSectorSize reports whether superblocks may have the logical block size, which older programs would drop.
-func (f allowedFormats) mayRecordSectorSize() bool { return f.mayWrite(catalog.SectorSizeSince) }
 
 // mayStoreBounds reports whether a pool may store a size and a reserve, which older programs would ignore.
 func (f allowedFormats) mayStoreBounds() bool { return f.mayWrite(catalog.PoolBoundsSince) }

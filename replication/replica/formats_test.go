@@ -30,11 +30,8 @@ func allowScrambling(t *testing.T, p *pool) {
 
 func TestEachFormatWaitsForItsVersion(t *testing.T) {
 	formats := map[int]func(allowedFormats) bool{
-		11: allowedFormats.mayGrow,
-		15: allowedFormats.mayPartition,
 		20: allowedFormats.mayRecordGrains,
 		22: allowedFormats.mayWriteCopies,
-		23: allowedFormats.mayMarkCorruption,
 		27: allowedFormats.mayHashBlocks,
 		28: allowedFormats.mayGrowChecksumLogs,
 	}

@@ -32,19 +32,15 @@ func (r *replica) storeMissedGrains(list []peer.RegionSeq) (changes []stampChang
 	}
 	slices.Sort(sectors)
 	sectors = slices.Compact(sectors)
-	mayStore, wrote := r.formats().mayRecordGrains(), false
+	wrote := false
 	for _, e := range r.others.Others {
 		if !e.Absent {
 			continue
 		}
 		for _, sector := range sectors {
-			change := stampChange{k: e.Slot, sector: sector}
-			if mayStore {
-				var isNew bool
-				change.stamp, isNew = r.updateGrainRecord(e.Slot, sector)
-				wrote = wrote || isNew
-			}
-			changes = append(changes, change)
+			stamp, isNew := r.updateGrainRecord(e.Slot, sector)
+			wrote = wrote || isNew
+			changes = append(changes, stampChange{k: e.Slot, sector: sector, stamp: stamp})
 		}
 	}
 	if wrote && r.missedFile.Flush() != nil {

@@ -144,13 +144,6 @@ func TestMissedGrainsFallBack(t *testing.T) {
 			v.clearAll()
 			v.restart(putBack)
 		},
-		"a program that stores no grains has written": func(v *survivor) {
-			v.upgraded.Store(false)
-			v.write(1 << 20)
-			v.clearAll()
-			v.upgraded.Store(true)
-			v.restart(nil)
-		},
 		"the process has crashed": func(v *survivor) {
 			v.write(1 << 20)
 			v.restart(func() { v.ok(os.Remove(v.path(fileStop))) })
@@ -225,18 +218,15 @@ func TestFromLastRun(t *testing.T) {
 	}
 }
 
-// TestNoGrainsBeforeUpgrade: until the upgrade is finished, a replica writes no file that the former release lacks.
-func TestNoGrainsBeforeUpgrade(t *testing.T) {
+// TestNoStopRecordBelowTheFloor: a node that still may go back to its former program writes no file that this lacks.
+func TestNoStopRecordBelowTheFloor(t *testing.T) {
 	v := newSurvivor(t)
-	v.upgraded.Store(false)
 	v.write(0)
-	v.clearAll()
-	v.write(largeRegion)
+	v.upgraded.Store(false)
+
 	v.restart(func() {
-		for _, name := range []string{fileMissed, fileStop} {
-			if _, err := os.Stat(v.path(name)); !errors.Is(err, os.ErrNotExist) {
-				t.Errorf("%s: %v", name, err)
-			}
+		if _, err := os.Stat(v.path(fileStop)); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("expected no stop record, got %v", err)
 		}
 	})
 }

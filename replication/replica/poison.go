@@ -42,7 +42,7 @@ func (r *replica) checkBlocksForRepair(c *peer.Call) error {
 
 // poison carries out peer.Poison. It goes through a batch like a write, for its write-intent bit and its copy-on-write.
 func (r *replica) poison(c *peer.Call) error {
-	if !r.sums.IsWholeBlocks(c.Off, c.Len) || c.Len > maxChecksumsRange || !r.formats().mayMarkCorruption() {
+	if !r.sums.IsWholeBlocks(c.Off, c.Len) || c.Len > maxChecksumsRange {
 		return fmt.Errorf("poisoning %d bytes at %d: %w", c.Len, c.Off, peer.ErrInvalid)
 	}
 

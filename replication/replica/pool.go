@@ -427,12 +427,9 @@ func (p *pool) create(spec peer.Spec) error {
 }
 
 func (p *pool) createLocked(spec peer.Spec) error {
-	if !p.formats.mayRecordSectorSize() {
-		spec.Logical = 0
-	}
 	if r := p.find(spec.Volume); r != nil {
 		d := r.describe()
-		spec.Logical = d.Spec.Logical // the upgrade may have been finished since the first attempt
+		spec.Logical = d.Spec.Logical // A replica from before catalog.SectorSizeSince has none.
 		if !d.Foreign && d.Spec == spec && d.Seq == 0 {
 			return nil
 		}

@@ -135,11 +135,11 @@ func (w *deviceWatch) run(ctx context.Context) {
 }
 
 func (w *deviceWatch) shouldPartition() bool {
-	return w.disk.FS.CanPartition() && allowedFormats(w.cfg.MayWrite).mayPartition()
+	return w.disk.FS.CanPartition() && allowedFormats(w.cfg.MayWrite).mayChangeDevice()
 }
 
 func (w *deviceWatch) shouldGrow() bool {
-	return w.disk.FS.CanGrow() && allowedFormats(w.cfg.MayWrite).mayGrow()
+	return w.disk.FS.CanGrow() && allowedFormats(w.cfg.MayWrite).mayChangeDevice()
 }
 
 // step repairs the pool's device if necessary. Then it writes the partition table, grows the pool or rewrites its log,

@@ -51,7 +51,7 @@ func hostDisks(t *testing.T, size int64, do func(*hostDisk)) {
 
 func (d *hostDisk) watch() *deviceWatch {
 	t := d.store.poolList()[0].watch
-	t.cfg.MayWrite = func(version int) bool { return d.upgraded.Load() && version <= catalog.PoolPartitionSince }
+	t.cfg.MayWrite = func(version int) bool { return d.upgraded.Load() && version <= catalog.Floor }
 	return t
 }
 

@@ -25,7 +25,7 @@ func TestDeviceGrows(t *testing.T) {
 		state := t.TempDir()
 		n, err := OpenStore(Config{Dir: state, Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
 			MayWrite: func(version int) bool {
-				if version != catalog.PoolGrowthSince {
+				if version != catalog.Floor {
 					return false
 				}
 
@@ -67,7 +67,7 @@ func TestDeviceShrinks(t *testing.T) {
 	vfstest.Images(t, 64<<20, func(t *testing.T, path string) {
 		t.Parallel()
 		n, err := OpenStore(Config{Dir: t.TempDir(), Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
-			MayWrite: allowOnly(catalog.PoolGrowthSince)})
+			MayWrite: allowOnly(catalog.Floor)})
 		if err != nil {
 			t.Fatal(err)
 		}

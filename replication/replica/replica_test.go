@@ -47,7 +47,7 @@ type host struct {
 	cache   int64
 	disk    vfs.Disk
 
-	isTooOld atomic.Bool // the catalog does not allow marks of corruption yet
+	isTooOld atomic.Bool // the catalog is below the floor
 }
 
 func newHost(t *testing.T, pools int) *host {
@@ -62,7 +62,7 @@ func newHost(t *testing.T, pools int) *host {
 }
 
 func (h *host) mayWrite(version int) bool {
-	allowed := allowOnly(catalog.CorruptionMarksSince, catalog.DurableChecksumsSince, catalog.GrowingChecksumLogsSince)
+	allowed := allowOnly(catalog.DurableChecksumsSince, catalog.GrowingChecksumLogsSince)
 
 	return !h.isTooOld.Load() && allowed(version)
 }

@@ -161,7 +161,7 @@ func (s *rotSite) mayWrite(version int) bool {
 		return !s.isUpgrading.Load()
 	}
 
-	return version == catalog.DigestsSince || version == catalog.CorruptionMarksSince
+	return version == catalog.DigestsSince
 }
 
 // boot starts a node, and fences it under the present epoch.

@@ -25,7 +25,8 @@ type Table struct {
 
 	// FlushData makes the replica's bytes durable, and the log with them.
 	FlushData func() error
-	// MayHash reports whether new checksums are hashes. Otherwise they are CRCs.
+	// MayHash reports whether new checksums are hashes. Otherwise they are CRCs: reads in the background store
+	// checksums below the catalog's floor, too, where the node must be able to go back to its former program.
 	MayHash func() bool
 	// ReportUnverified is told of suspect blocks whose bytes somebody gets.
 	ReportUnverified func([]peer.Extent)

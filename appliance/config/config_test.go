@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 )
@@ -84,21 +83,6 @@ func FuzzParse(f *testing.F) {
 			t.Fatal("accepted an invalid file")
 		}
 	})
-}
-
-// TestTextForFormer: the first release can read a written file as long as the file uses none of the newer settings.
-func TestTextForFormer(t *testing.T) {
-	for hold, want := range map[time.Duration]bool{time.Second: false, 2 * time.Second: true} {
-		c := Default()
-		c.Name, c.Timeouts.SnapshotHold = "a", hold
-		text, err := c.Text()
-		if err != nil || strings.Contains(string(text), "snapshot_hold") != want {
-			t.Errorf("%v: %v\n%s", hold, err, text)
-		}
-		if got, err := Parse(string(text)); err != nil || got.Timeouts != c.Timeouts {
-			t.Errorf("%v: %+v, %v", hold, got.Timeouts, err)
-		}
-	}
 }
 
 func TestTextIsRead(t *testing.T) {

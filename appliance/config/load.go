@@ -186,45 +186,12 @@ func editDistance(a, b string) int {
 	return row[len(b)]
 }
 
-// Text returns c as the text of a file that Parse can read. Settings that the previous release does not know are left
-// out if they have their defaults.
+// Text returns c as the text of a file that Parse can read.
 func (c Config) Text() ([]byte, error) {
-	var b bytes.Buffer
-	if err := toml.NewEncoder(&b).Encode(c); err != nil {
+	text, err := toml.Marshal(c)
+	if err != nil {
 		return nil, fmt.Errorf("writing a configuration: %w", err)
 	}
-	d := Default()
-	for name, isChanged := range map[string]bool{"api": c.API != d.API, "backup": c.Backup != d.Backup,
-		"ups": c.UPS != d.UPS} {
-		if !isChanged {
-			b = *bytes.NewBuffer(withoutTable(b.Bytes(), name))
-		}
-	}
-	file := b.Bytes()
-	for name, isChanged := range map[string]bool{"snapshot_hold": c.Timeouts.SnapshotHold != d.Timeouts.SnapshotHold,
-		"user": c.UPS.User != "", "password_file": c.UPS.PasswordFile != "", "former": c.Virtual.Former != ""} {
-		if !isChanged {
-			file = withoutKey(file, name)
-		}
-	}
-	return file, nil
-}
 
-// withoutKey removes a key from the TOML text that Config.Text generates. The key is removed from every table, so its
-// name must be unique in the file.
-func withoutKey(file []byte, name string) []byte {
-	return regexp.MustCompile(`(?m)^\s*`+name+` = .*\n`).ReplaceAll(file, nil)
-}
-
-// withoutTable removes a table from the TOML text that Config.Text generates. The table must not have subtables.
-func withoutTable(file []byte, name string) []byte {
-	from := bytes.Index(file, []byte("["+name+"]\n"))
-	if from < 0 {
-		return file
-	}
-	to := len(file)
-	if next := bytes.Index(file[from+1:], []byte("\n[")); next >= 0 {
-		to = from + 1 + next + 1
-	}
-	return append(file[:from:from], file[to:]...)
+	return text, nil
 }

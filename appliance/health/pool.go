@@ -30,7 +30,7 @@ type Pool struct {
 	Error      string    // what is wrong with a pool in the state PoolFailed
 	Since      time.Time // when its disk began to fail or hang; zero: it does neither
 	Warning    string    // why its directory is a bad location, although the pool works
-	IsInMemory bool      // its replicas are no durable copies; a node of 0.7.0 does not report that
+	IsInMemory bool      // its replicas are no durable copies
 	Draining   bool      // its replicas are being moved to other nodes
 	Class      string    // according to the catalog, or else to its node; empty: it is not known
 	Detected   string    // the class of its disks, as the kernel reports it

@@ -168,7 +168,7 @@ func (b *Backend) CheckpointImport(ctx context.Context, name string, c api.Impor
 	}
 
 	found, hash := sparse.Checksum(last.Checksum), sparse.Hash(v.Restoring.Import.Hash)
-	if last.Offset == 0 && state.Upgraded >= catalog.DurableChecksumsSince {
+	if last.Offset == 0 {
 		hash = sparse.EmptyHash
 	}
 

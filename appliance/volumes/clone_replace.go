@@ -71,10 +71,6 @@ func (b *Backend) mayReplace(st *catalog.State, old, source catalog.Volume) erro
 		return api.Errorf(kind, "choose another name", "%s cannot be replaced by its own clone", old.Name)
 	case old.Share || source.Share:
 		return api.Errorf(kind, hint, "%s is not replaced, because nobody knows whether clients use a share", old.Name)
-	case len(st.Maps[old.ID]) > 0:
-		if err := requests.MayWrite(st, catalog.HostFenceSince, "replacing a mapped clone"); err != nil {
-			return err
-		}
 	}
 
 	return mayDelete(st, old, b.Node.Tunables().Volumes.TrashKeep, false)

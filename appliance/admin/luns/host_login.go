@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/change/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/input"
 )
@@ -69,9 +68,6 @@ func HostLoginChange(ctx context.Context, st *catalog.State, host string, w api.
 
 	next := c.ApplyTo(old)
 	if err := checkMutualCHAP(next); err != nil {
-		return c, err
-	}
-	if err := requests.MayWrite(st, catalog.LoginChangesSince, "changing how a host logs in"); err != nil {
 		return c, err
 	}
 

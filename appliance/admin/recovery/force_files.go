@@ -31,7 +31,6 @@ type proofRequest struct {
 type fileCheck struct {
 	proof     filetree.Proof
 	uncertain int  // the number of files that a force to this replica leaves uncertain
-	isServed  bool // they would be served, because the catalog is too old to mark them
 
 	newer     *newerTree // the pool's tree, if it replaces that of the catalog; proof is then about it
 	newerLost error      // why the share cannot go on with the pool's newer tree
@@ -77,20 +76,14 @@ func (b *Backend) checkFiles(ctx context.Context, req controller.ForceVolume) (f
 		return fileCheck{}, fmt.Errorf("%w: the replica of %s does not answer", controller.ErrUnusable, v.Name)
 	}
 
-	request := proofRequest{Volume: v.ID, Pool: chosen.Place.Pool}
-
-	// Until the upgrade is finished, the node may not know the call.
-	mayMark := st.MayWrite(catalog.UncertainFilesSince) == nil
-	found, err := cluster.Call(ctx, b.Cluster, req.Node, callProveFiles, request)
-	if (err != nil && mayMark) || !found.Fits(tree) {
+	found, err := cluster.Call(ctx, b.Cluster, req.Node, callProveFiles,
+		proofRequest{Volume: v.ID, Pool: chosen.Place.Pool})
+	if err != nil || !found.Fits(tree) {
 		return fileCheck{}, api.Errorf(api.ErrConflict, "repeat the command", "node %s has not compared the files "+
 			"of %s with its replica: %v", st.NodeName(req.Node), v.Name, cmp.Or(err, errTreeChanged))
 	}
 
-	var check fileCheck
-	if mayMark {
-		check.proof = found.Proof
-	}
+	check := fileCheck{proof: found.Proof}
 
 	// A rollback that goes on writes all bytes that its tree needs.
 	givesRollbackUp := (v.Foreign && req.KeepContent) || chosen.Rollback != controller.RollbackResumes
@@ -99,7 +92,6 @@ func (b *Backend) checkFiles(ctx context.Context, req controller.ForceVolume) (f
 	}
 
 	check.uncertain = tree.WithUncertainFiles(found.Proof).UncertainCount()
-	check.isServed = check.uncertain > 0 && !mayMark
 	if found.Newer == nil {
 		return check, nil
 	}
@@ -109,21 +101,14 @@ func (b *Backend) checkFiles(ctx context.Context, req controller.ForceVolume) (f
 
 var errTreeChanged = errors.New("they have changed meanwhile")
 
-// refusal returns an error if uncertain files would be served, or newer files lost, without an admin's consent.
+// refusal returns an error if newer files would be lost without an admin's consent.
 func (c fileCheck) refusal(req controller.ForceVolume) error {
-	switch {
-	case req.Incomplete:
+	if req.Incomplete || c.newerLost == nil {
 		return nil
-	case c.isServed:
-		return api.Errorf(api.ErrConflict, "run pmsapp cluster upgrade finish first, so that these files can be held "+
-			"back; or serve them as they are: --incomplete",
-			"%d of the share's files may have bytes of other files, or be corrupt", c.uncertain)
-	case c.newerLost != nil:
-		return api.Errorf(api.ErrConflict, c.newerLost.Error()+"; or give them up: --incomplete",
-			"the replica's pool knows newer files of the share than the catalog, and the force would erase them")
 	}
 
-	return nil
+	return api.Errorf(api.ErrConflict, c.newerLost.Error()+"; or give them up: --incomplete",
+		"the replica's pool knows newer files of the share than the catalog, and the force would erase them")
 }
 
 // describe says in some sentences what becomes of the files of a volume.
@@ -143,13 +128,9 @@ func (c fileCheck) describe(v catalog.Volume) (sentences []string) {
 		return sentences
 	}
 
-	fate := "They give I/O errors, and pmsapp share uncertain-files " + v.Name + " will list them."
-	if c.isServed {
-		fate = "They are served as they are."
-	}
-
 	return append(sentences,
-		fmt.Sprintf("Of the share's files, %d may have bytes of other files, or be corrupt.", c.uncertain), fate)
+		fmt.Sprintf("Of the share's files, %d may have bytes of other files, or be corrupt.", c.uncertain),
+		"They give I/O errors, and pmsapp share uncertain-files "+v.Name+" will list them.")
 }
 
 // proveOwnFiles answers callProveFiles with this node's copy of the tree.

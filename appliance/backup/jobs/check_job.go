@@ -79,9 +79,7 @@ func (w *worker) check(ctx context.Context, c plan.Check) error {
 		return fmt.Errorf("the check has found corrupt chunks, and cannot have them replaced: %w", err)
 	}
 	outcome := c.Outcome(w.task.catalogJob(), failed)
-	if w.cfg.Cluster.State().Upgraded >= catalog.BucketExpirySince {
-		outcome.Expires = checked.Expires
-	}
+	outcome.Expires = checked.Expires
 	return w.propose(ctx, outcome)
 }
 

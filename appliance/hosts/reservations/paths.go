@@ -139,8 +139,7 @@ func (a Access) groupOf(s Session) uint16 {
 
 func (a Access) admits(s Session) bool { return a.admitsPort(s.Initiator, s.ISID, a.groupOf(s)) }
 
-// admitsPort tells whether a nexus that the reservation knows is admitted. An empty ISID stands for any, because nodes
-// of release 0.5.0 do not report it.
+// admitsPort tells whether a nexus that the reservation knows is admitted. An empty ISID stands for any.
 func (a Access) admitsPort(initiator, isid string, group uint16) bool {
 	matches := func(n reservation.Nexus) bool {
 		name, id := n.Split()

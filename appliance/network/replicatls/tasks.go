@@ -15,9 +15,9 @@ func (s *Switch) registerTasks(r *subject.Registry) {
 // taskKey has the direction of the switch, because an admin may reverse it before it has ended.
 func taskKey(isEncrypted bool) string { return task.Key(api.TaskEncryption, isEncrypted) }
 
-// outcome is the task.Outcome of a switch. The keys of the previous release have no direction.
+// outcome is the task.Outcome of a switch.
 func outcome(st *catalog.State, t task.Ref) task.Task {
-	isWanted := t.Key == taskKey(st.EncryptsReplicaTraffic()) || t.Key == api.TaskEncryption
+	isWanted := t.Key == taskKey(st.EncryptsReplicaTraffic())
 
 	return task.Of(isWanted && st.ReplicaTLS.Outdated == 0, isWanted)
 }

@@ -36,8 +36,7 @@ func (n *node) connectMonitor() {
 
 	n.tasks = monitor.TaskList{State: n.cluster.State, Volumes: n.volumeTasks, Subjects: n.registry.Tasks,
 		Outcome: n.registry.Outcome, Leads: base.Leading(n.cluster), Propose: n.cluster.Propose,
-		AuditEntry: n.auditLog.Submission, Event: accounts.EventOf, Settling: new(sync.Mutex),
-		IsCurrent: func(ctx context.Context) bool { return n.views.IsCurrent(ctx) }}
+		AuditEntry: n.auditLog.Submission, Event: accounts.EventOf, Settling: new(sync.Mutex)}
 }
 
 func (n *node) connectorCalls() connectors.Calls {

@@ -22,7 +22,7 @@ func (s *Server) withFreshView(c call) handler {
 		}
 
 		answer, err := c.do(ctx, r, request, body)
-		needsProof := c.at == leader && errors.Is(err, ErrNotFound) && !s.standsIn(c)
+		needsProof := c.at == leader && errors.Is(err, ErrNotFound)
 		if needsProof && s.verifyLeader != nil && !s.verifyLeader(ctx) {
 			return nil, Errorf(ErrNoLeader, "repeat the call in a few seconds", "the leader has changed")
 		}

@@ -15,8 +15,6 @@ type TaskKeeper interface {
 	Track(ctx context.Context, call TaskCall) TrackedTasks
 	// Settle stores the results of the tasks that have ended.
 	Settle(ctx context.Context) error
-	// StandsIn reports whether this node answers for single tasks, because the leader's release cannot.
-	StandsIn() bool
 	// NameOf returns the name of what has this id, or else the id.
 	NameOf(id string) string
 }
@@ -104,11 +102,6 @@ func (s *Server) trackTasks(ctx context.Context, call TaskCall) (tracked Tracked
 	}
 
 	return tracked
-}
-
-// standsIn reports whether this node answers a call in the leader's place.
-func (s *Server) standsIn(c call) bool {
-	return c.pattern == GetTaskEndpoint.pattern && s.tasks != nil && s.tasks.StandsIn()
 }
 
 // auditNames returns a function that translates any id into a name.

@@ -37,8 +37,7 @@ func (l TaskList) await(ctx context.Context, in api.Input[api.TaskQuery, api.Non
 
 // find returns the task with an id or a key, if the caller may see it.
 func (l TaskList) find(ctx context.Context, id string) (task.Task, error) {
-	// A catalog that lags may not show yet that the work has begun.
-	if !l.Leads() && !(l.StandsIn() && l.IsCurrent(ctx)) {
+	if !l.Leads() {
 		return task.Task{}, api.Errorf(api.ErrNoLeader, "repeat the call in a few seconds", "the leader has changed")
 	}
 	if err := l.Settle(ctx); err != nil {
@@ -67,8 +66,7 @@ func (l TaskList) lookUp(ctx context.Context, st *catalog.State, id string) task
 
 	key := cmp.Or(r.Key, id)
 	for _, t := range l.derive(st) {
-		// Some keys have fewer parts in the list of a leader with the previous release.
-		if t.ID == key || (!hasRecord && strings.Contains(id, ".") && strings.HasPrefix(t.ID, id+".")) {
+		if t.ID == key {
 			return l.withIDs(ctx, []task.Task{t})[0]
 		}
 	}

@@ -200,14 +200,6 @@ func (l TaskList) open(ctx context.Context, call api.TaskCall) (records []catalo
 	return records
 }
 
-// StandsIn implements api.TaskKeeper.
-func (l TaskList) StandsIn() bool {
-	st := l.State()
-	leader, isKnown := st.Nodes[st.Leader]
-
-	return isKnown && leader.Version < catalog.TaskResultsSince
-}
-
 // NameOf implements api.TaskKeeper. It knows tasks, nodes, pools, snapshots and the jobs of repositories.
 func (l TaskList) NameOf(text string) string {
 	st := l.State()

@@ -199,22 +199,6 @@ func TestChangedGoalIsNoSuccess(t *testing.T) {
 	}
 }
 
-func TestFollowerAnswersForAnOlderLeaderOnlyIfItIsCurrent(t *testing.T) {
-	l := newLeaderWithClone(catalog.TaskResultsSince - 1)
-	l.st.Leader = ids.Node{1}
-	l.st.Nodes = map[ids.Node]catalog.Node{l.st.Leader: {Version: catalog.TaskResultsSince - 1}}
-	l.Leads = func() bool { return false }
-
-	for _, isCurrent := range []bool{true, false} {
-		l.IsCurrent = func(context.Context) bool { return isCurrent }
-
-		_, err := l.find(t.Context(), task.Key(api.TaskFlatten, l.clone.ID))
-		if (err == nil) != isCurrent {
-			t.Errorf("expected an answer to be given: %t, got the error %v", isCurrent, err)
-		}
-	}
-}
-
 func TestSnapshotCopyIsAwaitedUnderTheNextLeader(t *testing.T) {
 	l := newLeaderWithClone(catalog.Version)
 	first := catalog.Place{Node: ids.Node{1}, Pool: ids.Pool{1}}

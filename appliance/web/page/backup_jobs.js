@@ -27,12 +27,6 @@ export const repositoriesOf = s => s.backups?.repositories ?? []
 export const jobTable = all => taskTable(tasksWhere(t => all.some(j => j.id === t.job)))
 
 /**
- * taskOfJob returns the id of the task that a call has begun. A leader with the previous release names only the job.
- * @type {(answer: {task?: string}, job: Job) => string}
- */
-export const taskOfJob = (answer, job) => answer.task ?? `${job.kind === 'backup' ? '' : 'backup-'}${job.kind}.${job.id}`
-
-/**
  * pickRepository is the step in which users choose a repository. If there is only one, it is chosen automatically.
  * @type {(all: Repository[], name?: string) => [Repository | undefined, Step]}
  */
@@ -64,7 +58,7 @@ const volumesToBackUp = () => /** @type {Status} */ (want('/v1/status')).volumes
 function backupForm(r, volume) {
   const all = volumesToBackUp(), volumes = (/** @type {Values} */ f) => f.which === 'all' ? volumesToBackUp() : f.volumes
   return form({
-    key: `back-up-${r.name}`, button: 'Back up', done: saveChoicesWhenDone(j => ({ task: taskOfJob(j, j) })),
+    key: `back-up-${r.name}`, button: 'Back up', done: saveChoicesWhenDone(j => ({ task: j.task })),
     fields: [
       { name: 'which', label: 'What', type: 'radios', value: volume ? 'some' : 'all', options: [['all', `All: ${count(all.length, 'volume')}`, shortList(all)], ['some', 'Selected volumes']] },
       { name: 'volumes', label: 'Volumes', type: 'lines', value: volume, when: (/** @type {Values} */ f) => f.which === 'some', hint: 'Names of volumes and shares, one on each line',
@@ -84,7 +78,7 @@ export const verifyGuide = {
     return {
       steps: [pick,
         { title: 'Start the check', done: !!task, says: 'It verifies that all chunks of all backups exist.', body: () => r && form({
-          key: `verify-${r.name}`, button: 'Check', done: saveChoicesWhenDone(j => ({ task: taskOfJob(j, j) })),
+          key: `verify-${r.name}`, button: 'Check', done: saveChoicesWhenDone(j => ({ task: j.task })),
           fields: [{ name: 'all_data', type: 'check', label: 'Also download all data', hint: 'That takes as long as a restore, and a provider may charge for it.' }],
           send: (/** @type {Values} */ f) => ({ path: path('repositories', r.name, 'verify'), body: f }),
           cli: (/** @type {Values} */ f) => `pmsapp backup verify --from ${shell(r.name)}${f.all_data ? ' --all-data' : ''}` }) },

@@ -8,7 +8,7 @@ import { badge, capital, hintLine, linkButton, sentence, table, whenLoaded } fro
 import { form } from './form.js'
 import { note, pickStep, previewed, waitingNote, healthFingerprint } from './guide.js'
 import { saveChoicesWhenDone, hrefWithChoices, opens } from './guide_links.js'
-import { repositoriesOf, taskOfJob } from './backup_jobs.js'
+import { repositoriesOf } from './backup_jobs.js'
 import { taskBar, taskStep, tasksWhere } from './task_progress.js'
 import { byVolume, backupFaultBadge, withBackupList, fetchBackups } from './backup_list.js'
 import { addRepositorySteps, takeOverButton } from './repository_forms.js'
@@ -27,12 +27,11 @@ const notesOfTasks = new Map()
 
 /**
  * recordRestore returns the id of a restore's task, and keeps the notes about the settings that the volume lacks.
- * @param {{job: Job, task?: string, notes?: string[]}} answer
+ * @param {{job: Job, task: string, notes?: string[]}} answer
  */
 export function recordRestore(answer) {
-  const task = taskOfJob(answer, answer.job)
-  notesOfTasks.set(task, answer.notes ?? [])
-  return task
+  notesOfTasks.set(answer.task, answer.notes ?? [])
+  return answer.task
 }
 
 /**

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
 // errNoSpace returns the error for a replacement whose remaining replicas cannot be moved.
@@ -76,7 +77,8 @@ func (e *env) replace(what drainTarget, once bool, call func() (api.Emptying, er
 		e.printProgress("This command waits until all is done. If you end it with Ctrl-C, " + goesOn + ".")
 	}
 
-	most, hasConsent := out.BytesLeft, e.Yes || e.acceptedHarms != "" || len(e.Accept) > 0
+	hasConsent := e.Yes || e.acceptedHarms != "" || len(e.Accept) > 0
+	most, renewsConsent := out.BytesLeft, hasConsent && !e.leaderStoresConsent()
 	_, err = e.await(watch{look: func(c *api.Client) (t api.Task, err error) {
 		step := out
 		if e.task() == "" || (what.pool == "" && e.isRemovedHere(what.node)) {
@@ -88,8 +90,7 @@ func (e *env) replace(what drainTarget, once bool, call func() (api.Emptying, er
 			step = *cmp.Or(t.Emptying, &api.Emptying{})
 			step.Done = false // Only the task's result counts.
 
-			// The leader stores no consent, so only another call can apply it to what holds the work up now.
-			if hasConsent && !t.Ended && t.Why != "" {
+			if renewsConsent && !t.Ended && t.Why != "" {
 				step, err = call()
 				t.State = api.TaskRunning
 			}
@@ -113,4 +114,16 @@ func (e *env) replace(what drainTarget, once bool, call func() (api.Emptying, er
 	out.Finishes = out.Finishes && !out.Done
 
 	return out, ifStopped(err, errors.New("interrupted: "+goesOn))
+}
+
+// leaderStoresConsent reports whether the leader applies the consent of a removal to its own steps. Otherwise only
+// another call can do that.
+func (e *env) leaderStoresConsent() bool {
+	var u api.Upgrade
+	err := e.call(func(c *api.Client) (err error) {
+		u, err = c.Upgrade(e.ctx)
+		return err
+	})
+
+	return err == nil && u.Version >= catalog.RemovalConsentSince
 }

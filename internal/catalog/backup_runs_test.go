@@ -118,7 +118,8 @@ func TestNeverHalfAVolume(t *testing.T) {
 		"it is about replicas": `add-member add-replica begin-copy cancel-pool-move drop-replica force-volume
 			forget-replica move-to-pool recall-replica remove-member rescue retire-replica rival-force keep-blocks
 			scrubbed served remove-idle-member remove-idle-unfenced end-eligibility confirm-servers readmit-replicas
-			set-durability set-volatile set-volume-class set-wanted switch-pool relocate-replica record-progress`,
+			set-durability set-volatile set-volume-class set-wanted switch-pool relocate-replica record-progress
+			put-removal`,
 		"it is about the trash, which the volume skips": `delete-volume keep-volume purge-for-room purge-volume
 			restore-volume wake-trashed confirm-purges`,
 		"it is about scrubs, or the progress of work": "advance-cursors begin-scrub end-scrub set-scrub-deadline",

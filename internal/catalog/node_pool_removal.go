@@ -33,6 +33,16 @@ type Removal struct {
 	// Closing says that the pool is empty, and that its node may have been told to close it. From then on its drain
 	// cannot be cancelled.
 	Closing bool `json:"Closing,omitempty"`
+
+	Consent *RemovalConsent `json:"Consent,omitempty"` // nil: the admin has given nothing up
+}
+
+// RemovalConsent lists what an admin has given up for a removal. It is never changed in place.
+type RemovalConsent struct {
+	// Drops has the volumes that may lose their replica there, if no other node has space for it.
+	Drops []ids.Volume `json:"Drops,omitempty"`
+	// Purges has the deleted volumes that may be purged, each with its TrashedVolume.Since.
+	Purges map[ids.Volume]uint64 `json:"Purges,omitempty"`
 }
 
 type (
@@ -102,7 +112,7 @@ func (s *State) checkRemoval(r Removal) error {
 		if _, isKnown := s.Nodes[r.By]; !isKnown {
 			return ErrNoNode
 		}
-		if r.By == r.Node || r != (Removal{Node: r.Node, By: r.By, Keep: r.Keep}) {
+		if r.By == r.Node || r != (Removal{Node: r.Node, By: r.By, Keep: r.Keep, Consent: r.Consent}) {
 			return invalid("the removal of %s names another node, and nothing else", n.Name)
 		}
 		return nil

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"reflect"
 	"encoding/json"
 	"os"
 	"strings"
@@ -31,6 +32,23 @@ func TestRemovalsNeedTheUpgrade(t *testing.T) {
 	m.do(FinishUpgrade{To: RemovalsSince - 1})
 	for _, b := range []Body{PutRemoval{Removal{Node: n[1].ID, By: n[2].ID}}, ClosePool{}, EndRemoval{}} {
 		m.fails(ErrUnfinished, b)
+	}
+}
+
+func TestConsentOfARemovalNeedsTheUpgrade(t *testing.T) {
+	m := newMachine(t)
+	n, _ := m.three()
+	consent := &RemovalConsent{Drops: []ids.Volume{{1}}, Purges: map[ids.Volume]uint64{{2}: 7}}
+	put := PutRemoval{Removal{Node: n[1].ID, By: n[2].ID, Consent: consent}}
+
+	m.do(FinishUpgrade{To: RemovalConsentSince - 1})
+	m.fails(ErrUnfinished, put)
+
+	m.do(FinishUpgrade{To: RemovalConsentSince})
+	m.do(put)
+
+	if got, _ := m.s.RemovalOf(n[1].ID, ids.Pool{}); !reflect.DeepEqual(got.Consent, consent) {
+		t.Errorf("expected the consent %+v, got %+v", consent, got.Consent)
 	}
 }
 

@@ -16,7 +16,7 @@ var harmlessWhileSuspended = map[string]string{
 		CancelPoolMove DropReplica EndSource ForgetReplica MoveToPool RecallReplica RecordScrub RecordServed
 		RelocateReplica RemoveMember RescueReplica KeepBlocks RetireReplica RivalForce SetCompleteSnapshots SetFlatten
 		SetVolatile SetVolumeClass SetWanted SwitchPool AddFoundSnapshot
-		RecordProgress AdvanceCursors BeginScrub EndScrub SetScrubDeadline RecordPruned
+		RecordProgress AdvanceCursors BeginScrub EndScrub SetScrubDeadline RecordPruned PutRemoval
 		RemoveIdleMember RemoveIdleUnfenced EndEligibility ConfirmServers ReadmitReplicas`,
 	"they only take access away": `RemoveExport UnexportShare UnexportSnapshot UnmapLUN Withdraw
 		ChangeSources`,

@@ -132,6 +132,9 @@ func minVersion(b Body, since int) int {
 		if b.Removal.Keep {
 			since = max(since, TaskResultsSince)
 		}
+		if b.Removal.Consent != nil {
+			since = max(since, RemovalConsentSince)
+		}
 	case SetNodeEncryption:
 		since = max(since, b.Lock.minVersion())
 	case PutSchedule:

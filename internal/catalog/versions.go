@@ -428,4 +428,6 @@ const (
 	DegradedCreationSince = 29
 	// MutesSince adds State.Mutes and SetMutes.
 	MutesSince = 29
+	// RemovalConsentSince adds Removal.Consent.
+	RemovalConsentSince = 29
 )

@@ -65,9 +65,9 @@ func (l losses) check(st *catalog.State, copies []lastcopy.Copy) error {
 func (m *Manager) checkConsent(st *catalog.State, g decommission) error {
 	purges := planTrash(st, g).purges
 	copies := slices.DeleteFunc(g.losses.outOfReach(), func(c lastcopy.Copy) bool {
-		isIt := func(t catalog.TrashedVolume) bool { return t.Volume.ID == c.Volume }
-
-		return g.purge && slices.ContainsFunc(purges, isIt)
+		return slices.ContainsFunc(purges, func(t catalog.TrashedVolume) bool {
+			return t.Volume.ID == c.Volume && g.mayPurge(t)
+		})
 	})
 
 	if err := g.losses.check(st, copies); err != nil {
@@ -151,7 +151,8 @@ func (m *Manager) rebuildMeanwhile(ctx context.Context, r catalog.Removal, old s
 
 	switch {
 	case r.Pool.IsZero():
-		_, err = m.replaceNode(ctx, api.NewRequest(), old.node, old.node.Name, api.ReplaceNode{By: r.By.String()})
+		_, err = m.replaceNode(ctx, api.NewRequest(), old.node, old.node.Name, api.ReplaceNode{By: r.By.String()},
+			nil)
 	case r.Replace:
 		ask := poolReplaceRequest{old: old, by: newPoolName(old.node, r), recorded: true}
 

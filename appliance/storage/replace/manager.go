@@ -177,6 +177,8 @@ func rehearse(st *catalog.State, all []catalog.Body) error {
 // committed atomically with the plan.
 func (m *Manager) commitPlan(ctx context.Context, request string, now health.Facts, g decommission, plan evacuation,
 	more ...catalog.Body) (api.Emptying, error) {
+	g.noteConsent(plan)
+
 	committed, err := m.commit(ctx, request, append(plan.commands(now.State, g.scope), more...))
 	if !committed {
 		plan.drops, plan.trash.purges = nil, nil

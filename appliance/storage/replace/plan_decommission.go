@@ -64,6 +64,8 @@ type decommission struct {
 	classedPool ids.Pool
 	// unplaced has the volumes for which the other nodes have no space left (withDrainPlan).
 	unplaced map[ids.Volume]placement.Prediction
+	// consent has what an earlier call has given up. A call notes there what it gives up itself. It may be nil.
+	consent *catalog.RemovalConsent
 	// losses is set only for a step that ends in the removal of the node or the pool.
 	losses losses
 	// isLastCall means that the client might not call again. Steps that need the admin's consent are then taken now,

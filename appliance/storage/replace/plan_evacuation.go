@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
@@ -21,6 +22,8 @@ type evacuation struct {
 	fewer []catalog.Volume // volumes whose replicas leave before the controller makes them in another pool of the node
 	waits []string         // the names of nodes that are offline, and might have space
 	trash trashPlan
+	// givenUp has the volumes for which no other node has space, if the call lets their replicas be dropped.
+	givenUp []ids.Volume
 	// obstacles says which replicas cannot be dropped at this moment. The next call tries it again.
 	obstacles []string
 }
@@ -65,6 +68,13 @@ func (e *evacuation) decide(st *catalog.State, g decommission, v catalog.Volume)
 	useful := works || g.isOffline
 	good, sound := g.countOtherReplicas(v)
 	takers := g.candidateNodes(st, v)
+	if g.dropNow && len(takers.Eligible) == 0 {
+		e.givenUp = append(e.givenUp, v.ID)
+	}
+
+	// Nobody watches the leader's steps, so they wait for a node that may only be restarting.
+	g.dropNow = g.dropNow || (g.hasConsentToDrop(v.ID) && len(takers.Unavailable) == 0)
+
 	switch {
 	case g.withinNode && good == 0:
 		return unreadableError(v)

@@ -48,7 +48,7 @@ func planTrash(st *catalog.State, g decommission) (p trashPlan) {
 				p.drops = append(p.drops, v)
 			}
 		case g.mayDoWithout(st, v):
-		case g.purge, g.losses.isGivenUp(st, v.ID):
+		case g.mayPurge(t), g.losses.isGivenUp(st, v.ID):
 			p.purges = append(p.purges, t)
 		default:
 			p.refusal = cmp.Or(p.refusal, lastTrashCopyError(st, v))

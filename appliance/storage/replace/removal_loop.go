@@ -12,7 +12,7 @@ import (
 )
 
 // This file lets the leader finish a removal after the admin's client has disconnected. It uses the same functions as
-// the calls, but never says Yes. It gives up only those last copies whose loss a call has accepted.
+// the calls, but never says Yes. It gives up only what a call has given up.
 
 // clientGracePeriod is how long after a repeated call the leader waits before it advances the removal by itself. Some
 // results are returned only once, such as that the node's configuration still names the pool, so a client that waits by
@@ -79,18 +79,19 @@ func (m *Manager) removalStep(ctx context.Context, n catalog.Node, r catalog.Rem
 	}
 	switch {
 	case r.Pool.IsZero():
-		out, err = m.replaceNode(ctx, request, n, n.Name, api.ReplaceNode{By: r.By.String(), Remove: !r.Keep})
+		out, err = m.replaceNode(ctx, request, n, n.Name, api.ReplaceNode{By: r.By.String(), Remove: !r.Keep},
+			r.Consent)
 	case r.Replace:
 		var s poolReplacement
 		out, s, err = m.replacePool(ctx, request,
-			poolReplaceRequest{old: old, by: newPoolName(n, r), recorded: true, keep: r.Keep})
+			poolReplaceRequest{old: old, by: newPoolName(n, r), recorded: true, keep: r.Keep, consent: r.Consent})
 		if !s.to.pool.IsZero() {
 			r.NewPool = s.to.pool
 		}
 	case old.pool.IsZero(): // another leader has removed it, and has died before it could end the removal
 		out.Done = true
 	default:
-		out, err = m.removePool(ctx, request, old, api.RemovePool{})
+		out, err = m.removePool(ctx, request, old, api.RemovePool{}, r.Consent)
 	}
 	if lacksConsent(err) {
 		m.rebuildMeanwhile(ctx, r, old)

@@ -3,6 +3,7 @@ package replace
 import (
 	"context"
 	"encoding/json"
+	"reflect"
 	"slices"
 	"time"
 
@@ -85,7 +86,7 @@ func (m *Manager) updateRemoval(ctx context.Context, request string, r catalog.R
 	isWanted := !out.Done && !isDrain && (isCall || has) && st.DryRun(time.Now(), put) == nil
 
 	switch {
-	case isWanted && has && was == r:
+	case isWanted && has && reflect.DeepEqual(was, r):
 		return nil
 	case isWanted:
 		return m.c.Requests.Propose(ctx, catalog.Command{Request: request, Body: put})

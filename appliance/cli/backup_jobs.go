@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -48,21 +49,17 @@ func (e *env) showJob(j api.BackupJob, text string, notes []string) error {
 // awaitJob waits until a backup job is done, and returns it. It returns an error as soon as an attempt fails, although
 // the cluster will retry the job.
 func (e *env) awaitJob(j api.BackupJob) (api.BackupJob, error) {
-	_, err := e.await(watch{look: func(c *api.Client) (api.Task, error) {
-		now, err := c.BackupJob(e.ctx, j.ID)
-		if err == nil {
-			j.State, j.Why, j.Retrying = now.State, now.Why, now.Retrying // An ended job has lost its names.
-		}
-
-		t := task.OfJob(now).ToAPI()
-		t.Title, t.Ended = task.OfJob(j).Title, now.Ended()
-		if now.Retrying && !t.Ended {
+	look := e.lookAtTask(cmp.Or(e.task(), task.OfJob(j).ID))
+	t, err := e.await(watch{look: func(c *api.Client) (api.Task, error) {
+		t, err := look(c)
+		if t.Retrying && !t.Ended {
 			t.Ended, t.State = true, api.TaskFailed
 			t.Why += ". The cluster tries it again by itself, unless you run pmsapp backup cancel " + j.ID
 		}
 
 		return t, err
 	}})
+	j.State, j.Why, j.Retrying = t.State, t.Why, false
 
 	return j, ifStopped(err, fmt.Errorf("interrupted: %s goes on; pmsapp backup cancel %s ends it", jobTitle(j), j.ID))
 }

@@ -94,8 +94,8 @@ func noteOnExisting(plan api.SiteRestore) []string {
 		"volume is corrupt, restore it next to the present one: pmsapp backup restore VOLUME BACKUP --as NAME."}
 }
 
-// repeat begins the restore, and waits for its task. The call is then repeated for its report. A leader with the
-// previous release names no task, and takes further steps only in these repetitions.
+// repeat begins the restore, and waits for its task. The call is then repeated for its report. Until the upgrade to
+// catalog.RestoreModesSince is finished, there is no task, and the leader takes further steps only in such repetitions.
 func (cmd backupRestoreCmd) repeat(e *env, c *api.Client, from string, r api.RestoreSite) (api.SiteRestore, error) {
 	out, err := c.RestoreSite(e.ctx, from, r)
 	isOver := func() bool {

@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
@@ -35,16 +33,11 @@ func (cmd rekeyCmd) Run(e *env, c *api.Client) error {
 		})
 	}
 
-	_, err = e.await(watch{look: func(c *api.Client) (_ api.Task, err error) {
-		k, err = c.Keys(e.ctx)
-		if err != nil || !k.Changing {
-			return waitingFor(""), err
-		}
+	if _, err := e.awaitTask(e.task()); err != nil {
+		return err
+	}
 
-		s, _ := c.Status(e.ctx, false) // on an error, the text just omits which nodes are offline
-
-		return api.Task{Title: "change of keys", Why: waitsForKeys(k.Waits, s.Nodes)}, nil
-	}})
+	k, err = c.Keys(e.ctx)
 	if err != nil {
 		return err
 	}
@@ -55,17 +48,4 @@ func (cmd rekeyCmd) Run(e *env, c *api.Client) error {
 		fmt.Fprintln(w, "The catalog on such a disk has other secrets, too: make new ones for CHAP, tokens, and "+
 			"receivers.")
 	})
-}
-
-// waitsForKeys says which nodes a key rotation is waiting for. It advises to remove a node only if that node is dead,
-// because a running node will get its new keys shortly.
-func waitsForKeys(waits []string, nodes []api.Node) string {
-	text := "the former keys hold until it has reached " + cmp.Or(and(waits), "all nodes")
-	for _, n := range nodes {
-		if n.State == api.NodeDead && slices.Contains(waits, n.Name) {
-			text += fmt.Sprintf(". %s is offline, and gets the new ones when it is back. If it never comes back: "+
-				"pmsapp node remove %s", n.Name, n.Name)
-		}
-	}
-	return text
 }

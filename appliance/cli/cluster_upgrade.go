@@ -77,6 +77,7 @@ func (cmd upgradeCheckCmd) Run(e *env) error {
 				return err
 			}
 		}
+		tasks, _ := c.AllTasks(e.ctx) // They only add a hint.
 		return e.show(nextUpgrade{Program: version.Short(), Next: next, Cautions: r.Cautions}, func(w io.Writer) {
 			if next == "" && u.Version >= catalog.Version {
 				fmt.Fprintf(w, "All nodes have %s, and the upgrade is finished.\n", version.Short())
@@ -92,7 +93,7 @@ func (cmd upgradeCheckCmd) Run(e *env) error {
 			for _, text := range restartStops(r) {
 				fmt.Fprintln(w, text)
 			}
-			if lack := unlistedWork(s, nil); lack != "" {
+			if lack, _ := placementWork(tasks); lack != "" {
 				fmt.Fprintf(w, "Run pmsapp cluster wait before you restart it: %s.\n", lack)
 			}
 		})

@@ -46,10 +46,8 @@ func (cmd upgradeApplyCmd) Run(e *env) error {
 	if len(s.Updates.Failure) > 0 {
 		return updateError(*s.Updates)
 	}
-	if e.task() != "" { // Only the task tells whether the update was cancelled.
-		if _, err := e.awaitTask(e.task()); err != nil {
-			return err
-		}
+	if _, err := e.awaitTask(e.task()); err != nil { // Only the task tells whether the update was cancelled.
+		return err
 	}
 
 	return e.done("%s", describeFinishedUpdate(s))

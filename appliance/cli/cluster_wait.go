@@ -72,30 +72,7 @@ func (a *waitAnswer) poll(ctx context.Context, c *api.Client) (waitsFor string, 
 	*a = waitAnswer{true, r.Cautions, slices.Concat([]string{"All nodes are online, and every replica is in sync."},
 		notes, withoutCopies(s), restartStops(r))}
 
-	return cmp.Or(refusal(r), awaited, unlistedWork(s, tasks)), nil
-}
-
-// unlistedWork describes a rebuild or a move into a class that has a place, but no task. A leader with the previous
-// release does not list what it intends.
-func unlistedWork(s api.Status, tasks []api.Task) string {
-	for _, v := range s.Volumes {
-		isListed := func(kind string) bool {
-			return slices.ContainsFunc(tasks, func(t api.Task) bool { return t.Volume == v.Name && t.Kind == kind })
-		}
-
-		if v.Missing() > 0 && len(s.NodesWithRoom(v)) > 0 && !isListed(api.TaskResync) {
-			return fmt.Sprintf("%s is to have %d copies, and the next one is made soon, or by pmsapp volume replica "+
-				"add", v.Name, v.Wanted)
-		}
-
-		inClass := slices.DeleteFunc(slices.Clone(v.Replicas), func(r api.Replica) bool { return r.Class != v.Class })
-		hasPlace := len(s.NodesWithRoom(api.Volume{Size: v.Size, Class: v.Class, Replicas: inClass})) > 0
-		if v.Class != "" && len(inClass) < len(v.Replicas) && hasPlace && !isListed(api.TaskMove) {
-			return fmt.Sprintf("a replica of %s is to move to a pool of the class %s", v.Name, v.Class)
-		}
-	}
-
-	return ""
+	return cmp.Or(refusal(r), awaited), nil
 }
 
 // placementWork describes a task that is going to add a node, or to make or move replicas. It returns a note for

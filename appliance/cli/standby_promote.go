@@ -91,7 +91,16 @@ func (cmd standbyPromoteCmd) Run(e *env) error {
 		if cmd.NoWait {
 			return e.done("The promotion is recorded. pmsapp standby show says how far it is.")
 		}
-		return awaitPromotion(e)
+		if _, err := e.awaitTask(e.task()); err != nil {
+			return err
+		}
+
+		s, err := c.Standby(e.ctx)
+		if err != nil {
+			return err
+		}
+
+		return e.show(s, func(w io.Writer) { showPromotionNotes(w, s) })
 	})
 }
 
@@ -182,29 +191,4 @@ func describePromotion(p api.PromotionPlan, force bool) string {
 func describeHandover(addresses []string) string {
 	return "The other site will pull from " + strings.Join(addresses, ", ") +
 		". If it cannot reach that, run pmsapp standby set --address there after the move."
-}
-
-// awaitPromotion waits until the promotion has ended, and prints what it waits for meanwhile.
-func awaitPromotion(e *env) error {
-	var s api.Standby
-	_, err := e.await(watch{look: func(c *api.Client) (t api.Task, err error) {
-		s, err = c.Standby(e.ctx)
-		t = api.Task{Title: "promotion", Ended: s.Promotion == "", Why: s.Trouble}
-
-		switch {
-		case t.Ended && s.Promoted == "":
-			t.Why = "it was given up: " + cmp.Or(s.Failure, "the pair was ended")
-		case t.Ended:
-			t.State = api.TaskDone
-		case t.Why == "" && len(s.Pending) > 0:
-			t.Why = "not served yet: " + humanize.Names(s.Pending)
-		}
-
-		return t, err
-	}})
-	if err != nil {
-		return err
-	}
-
-	return e.show(s, func(w io.Writer) { showPromotionNotes(w, s) })
 }

@@ -26,8 +26,7 @@ const (
 
 // watch says what a command waits for.
 type watch struct {
-	// look returns the work as a task. Besides a task's id it can use the calls of the work itself, which a leader with
-	// the previous release answers, too.
+	// look returns the leader's task, or describes as a task the phase of some work for which a command waits.
 	look func(*api.Client) (api.Task, error)
 	ctx  context.Context // nil: that of the command
 }

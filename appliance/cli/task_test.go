@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
 func TestTaskListShowsTheLeadersList(t *testing.T) {
@@ -61,6 +62,44 @@ func TestTaskWaitSucceedsOnlyIfTheTaskIsDone(t *testing.T) {
 	}
 }
 
+func TestCommandsEndAsTheirTasksDo(t *testing.T) {
+	running, ended := api.Task{State: api.TaskRunning}, api.Task{State: api.TaskDone, Ended: true}
+	begun := []any{map[string]any{"task": "work-1"}}
+
+	for _, command := range []struct{ line, call, report string }{
+		{"cluster rekey", "POST /v1/cluster/keys", "GET /v1/cluster/keys"},
+		{"standby promote --yes", "POST /v1/standby/promote", "GET /v1/standby"},
+		{"backup create vm1", "POST /v1/backups", ""},
+	} {
+		for last, want := range map[*api.Task]int{&ended: done, {State: api.TaskFailed, Ended: true}: failed} {
+			c := &canned{answers: map[string][]any{command.call: begun, command.report: {struct{}{}},
+				"GET /v1/tasks/work-1": {running, *last}}}
+
+			if status, output := c.run(t, command.line); status != want {
+				t.Errorf("%s with a task that is %s: expected the status %d, got %d and %q", command.line, last.State,
+					want, status, output)
+			}
+		}
+	}
+}
+
+func TestRemovalRepeatsItsCallOnlyIfTheLeaderStoresNoConsent(t *testing.T) {
+	heldUp := api.Task{State: api.TaskFailed, Blocked: true, Why: "no space",
+		Emptying: &api.Emptying{Left: 1, Stays: []string{"vm1"}}}
+
+	for version, want := range map[int]int{catalog.RemovalConsentSince - 1: done, catalog.RemovalConsentSince: failed} {
+		c := &canned{answers: map[string][]any{
+			"POST /v1/nodes/node1/remove-pool": {map[string]any{"task": "work-1", "left": 1}, api.Emptying{Done: true}},
+			"GET /v1/cluster/upgrade":          {api.Upgrade{Version: version}},
+			"GET /v1/tasks/work-1":             {heldUp},
+		}}
+
+		if status, output := c.run(t, "pool remove node1 /pool --yes"); status != want {
+			t.Errorf("at version %d: expected the status %d, got %d and %q", version, want, status, output)
+		}
+	}
+}
+
 func TestClusterWaitAwaitsOnlyCopiesThatCanGoOn(t *testing.T) {
 	for _, c := range []struct {
 		task             api.Task
@@ -79,42 +118,6 @@ func TestClusterWaitAwaitsOnlyCopiesThatCanGoOn(t *testing.T) {
 		awaited, notes := placementWork([]api.Task{c.task})
 		if (awaited != "") != c.isAwaited || (len(notes) > 0) != c.noted {
 			t.Errorf("expected %+v, got %q and the notes %q", c, awaited, notes)
-		}
-	}
-}
-
-func TestClusterWaitAwaitsARebuildThatTheLeaderDoesNotList(t *testing.T) {
-	blocked := []api.Task{{Kind: api.TaskResync, Volume: "vm1", Blocked: true}}
-
-	for _, c := range []struct {
-		places    []string
-		tasks     []api.Task
-		isAwaited bool
-	}{
-		{[]string{"node2"}, nil, true},
-		{[]string{"node2"}, blocked, false},
-		{nil, nil, false},
-	} {
-		v := api.Volume{Name: "vm1", Wanted: 2, Replicas: []api.Replica{{Node: "node1"}}, RebuildOn: c.places}
-
-		if got := unlistedWork(api.Status{Volumes: []api.Volume{v}}, c.tasks); (got != "") != c.isAwaited {
-			t.Errorf("expected %+v, got %q", c, got)
-		}
-	}
-}
-
-func TestClusterWaitAwaitsAMoveIntoAClassThatTheLeaderDoesNotList(t *testing.T) {
-	for _, c := range []struct {
-		class     string // of the replica
-		free      int64  // in the pool of the volume's class
-		isAwaited bool
-	}{{"hdd", 10, true}, {"hdd", 9, false}, {"ssd", 10, false}} {
-		pools := []api.Pool{{Class: "ssd", State: api.PoolOK, Free: c.free}}
-		v := api.Volume{Size: 10, Wanted: 1, Class: "ssd", Replicas: []api.Replica{{Node: "node1", Class: c.class}}}
-		s := api.Status{Volumes: []api.Volume{v}, Nodes: []api.Node{{Name: "node1", State: "alive", Pools: pools}}}
-
-		if got := unlistedWork(s, nil); (got != "") != c.isAwaited {
-			t.Errorf("expected %+v, got %q", c, got)
 		}
 	}
 }

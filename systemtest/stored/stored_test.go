@@ -112,6 +112,7 @@ func (s *site) upgrade() {
 	s.expectData("before the upgrade is finished")
 	s.expectPurgeToEnd()
 	s.expectVersion28()
+	s.expectVersion29()
 	s.expectBackups("before")
 	s.writeOverStoredData("before", 0)
 
@@ -219,19 +220,27 @@ func (s *site) restoreCatalog(file string) {
 
 	for _, volume := range slices.Concat(sorted(s.Volumes), sorted(s.Shares), []string{"idle"}) {
 		force := fmt.Sprintf("volume force %s --replica %s --yes", volume, node)
-		if _, isShare := s.Shares[volume]; isShare && s.Version < catalog.PoolMetadataSince {
-			s.expectUncertainFilesToBeRefused(force)
-			force += " --incomplete"
-		} else if isShare && s.Version < catalog.NewerTreesSince {
+		_, isShare := s.Shares[volume]
+		if isShare && s.Version < catalog.NewerTreesSince {
 			force += " --incomplete" // The pool's tree is newer than the copy of the catalog, which cannot take it.
 		}
 
 		s.run("%s", force)
+
+		if isShare && s.Version < catalog.PoolMetadataSince {
+			s.acceptUnprovedFiles(volume)
+		}
 	}
 
 	// A kill leaves the file of writeLast marked, and release 0.7.0 did so also when it stopped in order. All other
 	// files have to be proved.
 	if s.Version == catalog.UncertainFilesSince || (s.wasKilled && s.Version > catalog.UncertainFilesSince) {
+		s.run("share accept-files office /projects/plan")
+	}
+
+	// In the sites of earlier releases, that depends on when their pools last saved the tree.
+	if s.Version < catalog.UncertainFilesSince &&
+		strings.Contains(string(s.run("share uncertain-files office")), "/projects/plan") {
 		s.run("share accept-files office /projects/plan")
 	}
 
@@ -243,16 +252,13 @@ func (s *site) restoreCatalog(file string) {
 	}
 }
 
-// expectUncertainFilesToBeRefused runs a force of a share whose pool has no copy of its tree.
-func (s *site) expectUncertainFilesToBeRefused(force string) {
-	s.retry("the refusal of "+force, func(ctx context.Context) error {
-		out, err := s.command(ctx, s.Nodes[0], strings.Fields(force)...).CombinedOutput()
-		if err == nil || !strings.Contains(string(out), "may have bytes of other files") {
-			return fmt.Errorf("expected a refusal because of uncertain files, got %q", out)
-		}
+// acceptUnprovedFiles follows the force of a share whose pool has no copy of its tree, and so can prove no file.
+func (s *site) acceptUnprovedFiles(share string) {
+	if out := s.run("share uncertain-files %s", share); !strings.Contains(string(out), "/projects/plan") {
+		s.t.Errorf("expected the files of %s to be held back as uncertain, got %q", share, out)
+	}
 
-		return nil
-	})
+	s.run("share accept-files %s /", share)
 }
 
 // restoreRepository begins a new cluster from nothing but the repository and its passphrase, if the site has one.

@@ -56,6 +56,7 @@ func TestWriteSite(t *testing.T) {
 	s.backUp()
 	s.recordVersion27()
 	s.recordVersion28()
+	s.recordVersion29()
 	s.causeRaftSnapshots()
 	s.leaveStaleReplicas()
 
@@ -242,6 +243,7 @@ func (s *site) backUp() {
 	s.Passphrase = added.Sheet.Passphrase
 
 	s.run("repository confirm local")
+	s.leaveRemainingBackup()
 	s.run("backup create vm office --name saved")
 	s.Backups = []frozen{s.freeze("vm", "saved"), s.freeze("office", "saved")}
 }
@@ -323,6 +325,7 @@ func (s *site) leaveStaleReplicas() {
 			return v.Name == "vm" && v.Served && !testsite.InSync(v)
 		})
 	})
+	s.recordVersion29WithoutNode()
 	s.run("catalog backup %s", catalogCopy)
 }
 

@@ -33,7 +33,8 @@ func (r *run) resume(plan, settings string) {
 	}
 
 	now, former := r.record.Inputs, saved.Record.Inputs
-	if now.Shared != former.Shared || (saved.HasEnded && now.equal(former)) {
+	followsAnotherPlan := len(r.record.Results) > 0
+	if now.Shared != former.Shared || (saved.HasEnded && (now.equal(former) || followsAnotherPlan)) {
 		return
 	}
 

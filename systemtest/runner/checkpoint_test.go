@@ -80,11 +80,11 @@ func TestCorrectionRepeatsOnlyTheTestsThatItCanAffect(t *testing.T) {
 
 	for script, want := range map[string][]string{
 		"echo 1 >" + admin + "/a_test.go": {admin, "cluster", "vet"},
-		"echo 1 >README.md":               {"cluster", "vet"},
+		"echo 1 >README.md":               {daemons, "cluster", "vet"},
 		"echo 1 >" + admin + "/rig.go":    {admin, daemons, "cluster", "vet"},
 	} {
 		top, shell := sampleClone(t)
-		shell("mkdir -p " + admin)
+		shell(`mkdir -p ` + admin + ` ` + daemons + `; echo '"README.md"' >` + daemons + `/a_test.go`)
 
 		dir := t.TempDir()
 		newRun := func() *run {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -15,7 +16,7 @@ import (
 type inputs struct {
 	// Shared stands for the program, the rigs and the seed, which can change any verdict.
 	Shared string
-	// Tests stands for the files of tests, by their directory.
+	// Tests stands for the files of tests, by their directory, and for the pages if those tests name one.
 	Tests map[string]string
 	// Documents stands for the pages in Markdown.
 	Documents string
@@ -29,6 +30,7 @@ func readInputs(top string) (inputs, error) {
 	}
 
 	in := inputs{Shared: digestOf("", os.Getenv("SEED")), Tests: map[string]string{}}
+	readsPages := map[string]bool{}
 
 	for _, file := range slices.Sorted(slices.Values(files)) {
 		content, err := contentOf(filepath.Join(top, file))
@@ -43,10 +45,17 @@ func readInputs(top string) (inputs, error) {
 		switch {
 		case isTestFile(file):
 			in.Tests[dir] = digestOf(in.Tests[dir], described)
+			readsPages[dir] = readsPages[dir] || bytes.Contains(content, []byte(`.md"`))
 		case filepath.Ext(file) == ".md":
 			in.Documents = digestOf(in.Documents, described)
 		default:
 			in.Shared = digestOf(in.Shared, described)
+		}
+	}
+
+	for dir, reads := range readsPages {
+		if reads {
+			in.Tests[dir] = digestOf(in.Tests[dir], in.Documents)
 		}
 	}
 

@@ -29,7 +29,7 @@ func TestMap(t *testing.T) {
 	for _, folder := range check(root, 23) {
 		check(filepath.Join(root, folder), 13)
 	}
-	check("../../internal", 55)
+	check("../../internal", 56)
 }
 
 // packagesIn returns the names of the folders in a directory that have Go files.

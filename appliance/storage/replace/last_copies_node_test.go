@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/change/requests"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/nodes"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -99,4 +100,25 @@ func checkNodeRemove(t *testing.T, w *world, only api.LastCopy) {
 	if err := remove(only.ID); err != nil || w.hasOld() {
 		t.Errorf("expected the consent to be enough, got %v", err)
 	}
+}
+
+func TestRepeatedNodeRemovalIsJudgedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		ctx, s, request := t.Context(), standIn{w, w.Nodes[0]}, api.NewRequest()
+		errHarm := errors.New("a host has connected meanwhile")
+
+		proposer := s.n.Requests()
+		proposer.RefusePlan = func(context.Context, requests.Plan) error { return errHarm }
+		if err := proposer.RecordName(ctx, request, "node node3", ids.ID(w.old.Node)); err != nil {
+			t.Fatal(err)
+		}
+
+		m := nodes.New(nodes.Config{Cluster: removalCluster{s: s}, Controller: &removalController{}, Requests: proposer,
+			Status: removalFacts{s: s}, Storage: removalStorage{}})
+
+		if err := m.RemoveNode(ctx, request, "node3", api.RemoveNodeQuery{}); !errors.Is(err, errHarm) {
+			t.Errorf("expected the refusal %q, got %v", errHarm, err)
+		}
+	})
 }

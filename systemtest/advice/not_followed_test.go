@@ -122,6 +122,6 @@ func notFollowed() map[warning.Kind]string {
 		"leftover-replica":    "TestLeftoverReplicaIsListedAndDeleted in systemtest/admin",
 		"repository-writer":   "TestSiteLoss in systemtest/backups",
 		"protection-reduced":  "TestReductionsAreAnnounced in systemtest/backups",
-		"upgrade":             "TestStoredSitesOpenWhole in systemtest/stored",
+		"upgrade":             "TestOlderSitesOpenWhole in systemtest/stored",
 	}
 }

@@ -15,6 +15,7 @@ func systemSuite(name, run string) suite {
 // core runs for every change.
 var core = []suite{
 	{stage: "units"},
+	{stage: "older-stored"},
 	{stage: "simulation"},
 	{stage: "race-units", dirs: "replication/mirror"},
 	{stage: "race-units", dirs: "replication/delegation"},

@@ -52,8 +52,8 @@ var plans = map[string]plan{
 
 	// The gate lacks the stages that check the tests themselves, or compile further variants of the program.
 	"gate": {
-		stages: []string{"units", "system", "calm", "sites", "guest", "csi-image", "single-faults", "cheap",
-			"stories", "recovery", "full-pool", "claims"},
+		stages: []string{"units", "older-stored", "system", "calm", "sites", "guest", "csi-image", "single-faults",
+			"cheap", "stories", "recovery", "full-pool", "claims"},
 		beside:    []string{"vet", "lint", "simulation", "race-build", "link"},
 		last:      []string{"race-units", "race-soak"},
 		selective: true,
@@ -63,12 +63,12 @@ var plans = map[string]plan{
 	"test-all": {
 		stages: []string{"units", "reach", "updates", "compose", "bites-real", "reworded", "limits", "recovery",
 			"full-pool", "claims", "growth", "stories", "cheap", "single-faults", "full-link", "csi-image", "guest",
-			"debian-12", "sites", "calm", "system"},
+			"debian-12", "sites", "older-stored", "calm", "system"},
 		beside: []string{"vet", "lint", "simulation", "race-build", "link", "bites-simulated"},
 		last:   []string{"race-units", "race-soak"},
 		whole:  true,
 	},
-	"test-packages": {stages: []string{"units", "system", "calm", "csi-image", "single-faults"}},
+	"test-packages": {stages: []string{"units", "older-stored", "system", "calm", "csi-image", "single-faults"}},
 	"test-long": {
 		stages: []string{"sites", "bites-real", "guest", "reworded", "cheap", "stories"},
 		beside: []string{"race-build", "bites-simulated"},
@@ -116,7 +116,7 @@ var withGovmomi = []string{"plugin/vsphere/esxi", "plugin/vsphere/pmsapp-vsphere
 // calm are the system tests that mostly wait, or have at most one cluster or browser at a time, which leaves the
 // processors idle.
 var calm = system("standby", "web", "packages", "release", "whatif", "monitoring", "witness", "rig/container", "csi",
-	"initiator", "nfsclients", "bench/site", "failover", "stored", "vsphere", "extensions")
+	"initiator", "nfsclients", "bench/site", "failover", "vsphere", "extensions")
 
 // apart matches the system tests that are manual, or have a stage of their own.
 var apart = `^Test(Appliance.*|Bites|Reworded|Soak.*|Stories|Guest.*|SingleFaults|FaultsOnAFullLink)$|` +
@@ -149,15 +149,16 @@ var stages = []stage{
 	{name: "seeds", packages: system("sim/..."), run: "^TestFixedSeeds$", flags: "-seeds 10", env: moreMemory,
 		sample: true},
 	{name: "failover", packages: system("failover")},
-	{name: "stored", packages: system("stored"), skip: apart, flags: "-parallel 4 -timeout 15m"},
+	{name: "stored", packages: system("stored"), run: "^Test(NewestSites|EachRelease)", flags: "-timeout 15m"},
 
+	{name: "older-stored", packages: system("stored"), skip: apart, flags: "-parallel 4 -timeout 20m"},
 	{name: "units", packages: units, skip: csiImage, flags: "-timeout 15m"},
 	{name: "csi-image", packages: []string{"plugin/csi"}, run: csiImage, flags: "-timeout 15m"},
 	// System tests wait most of their time. So three of a package run side by side, if they say that they may. More
 	// of them starve each other, and leaders lose their quorum.
 	{name: "system", packages: system("..."),
 		except: slices.Concat(calm, system("sim/...", "runner", "recovery", "fullpool", "claims", "advice",
-			"compose", "limits", "growth")),
+			"compose", "limits", "growth", "stored")),
 		skip: apart, flags: "-p 1 -parallel 3 -timeout 1h"},
 	{name: "calm", packages: calm, skip: apart, flags: "-p 2 -parallel 2 -timeout 25m"},
 	{name: "single-faults", packages: system("locality"), run: "^TestSingleFaults$", flags: "-parallel 3 -timeout 2h"},

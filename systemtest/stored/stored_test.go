@@ -52,11 +52,26 @@ func TestEachReleaseHasASmallSite(t *testing.T) {
 	}
 }
 
-// TestStoredSitesOpenWhole opens each site with this program, in each way in which its owner could need it.
-func TestStoredSitesOpenWhole(t *testing.T) {
+// isNewest tells whether the program that may run beside this one, or this one itself, has written an archive.
+func isNewest(archive string) bool {
+	return filepath.Base(archive) >= fmt.Sprintf("v%02d", catalog.OldestProgram)
+}
+
+func TestNewestSitesOpenWhole(t *testing.T) {
+	openAll(t, slices.DeleteFunc(archives(t), func(archive string) bool { return !isNewest(archive) }))
+}
+
+func TestOlderSitesOpenWhole(t *testing.T) { openAll(t, slices.DeleteFunc(archives(t), isNewest)) }
+
+// openAll opens each site with this program, in each way in which its owner could need it.
+func openAll(t *testing.T, archives []string) {
+	if len(archives) == 0 {
+		t.Fatal("expected some archives, got none")
+	}
+
 	binary := program.Build(t)
 
-	for _, archive := range archives(t) {
+	for _, archive := range archives {
 		t.Run(strings.TrimSuffix(filepath.Base(archive), archiveSuffix), func(t *testing.T) {
 			t.Parallel()
 

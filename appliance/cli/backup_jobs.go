@@ -57,6 +57,9 @@ func (e *env) awaitJob(j api.BackupJob) (api.BackupJob, error) {
 			t.Why += ". The cluster tries it again by itself, unless you run pmsapp backup cancel " + j.ID
 		}
 
+		// A restore that has failed stays in the list, but the cluster does not go on with it.
+		t.Ended = t.Ended || t.State == api.TaskFailed
+
 		return t, err
 	}})
 	j.State, j.Why, j.Retrying = t.State, t.Why, false

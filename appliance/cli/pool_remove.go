@@ -22,7 +22,8 @@ func (poolRemoveCmd) examples() []example {
 }
 
 const fewerCopiesHelp = "With --accept reduces-protection or --yes, replicas for which no other node has space are " +
-	"deleted. With --yes, volumes in the trash whose last copy cannot be saved are purged.\n\n"
+	"deleted. With --yes, volumes in the trash whose last copy cannot be saved are purged. That covers the " +
+	"volumes that are affected when you give the command. For others, give it again.\n\n"
 
 // Help implements kong.HelpProvider.
 func (poolRemoveCmd) Help() string {

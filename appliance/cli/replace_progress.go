@@ -108,7 +108,13 @@ func (e *env) replace(what drainTarget, once bool, call func() (api.Emptying, er
 		return what.asTask(t, out), nil
 	}})
 	if errors.Is(err, errHeldUp) && out.HasNoSpace() {
-		return out, what.errNoSpace(out)
+		err = what.errNoSpace(out)
+		if hasConsent {
+			err = fmt.Errorf("%w\nYour consent does not cover what has changed since. To give it again, repeat the "+
+				"command", err)
+		}
+
+		return out, err
 	}
 
 	out.Finishes = out.Finishes && !out.Done

@@ -39,8 +39,9 @@ type Removal struct {
 
 // RemovalConsent lists what an admin has given up for a removal. It is never changed in place.
 type RemovalConsent struct {
-	// Drops has the volumes that may lose their replica there, if no other node has space for it.
-	Drops []ids.Volume `json:"Drops,omitempty"`
+	// Drops has the volumes that may lose their replica there, if no other node has space for it. Each has the number
+	// of sound copies that must be left then.
+	Drops map[ids.Volume]int `json:"Drops,omitempty"`
 	// Purges has the deleted volumes that may be purged, each with its TrashedVolume.Since.
 	Purges map[ids.Volume]uint64 `json:"Purges,omitempty"`
 }

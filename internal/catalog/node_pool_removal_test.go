@@ -1,9 +1,9 @@
 package catalog
 
 import (
-	"reflect"
 	"encoding/json"
 	"os"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -38,7 +38,7 @@ func TestRemovalsNeedTheUpgrade(t *testing.T) {
 func TestConsentOfARemovalNeedsTheUpgrade(t *testing.T) {
 	m := newMachine(t)
 	n, _ := m.three()
-	consent := &RemovalConsent{Drops: []ids.Volume{{1}}, Purges: map[ids.Volume]uint64{{2}: 7}}
+	consent := &RemovalConsent{Drops: map[ids.Volume]int{{1}: 2}, Purges: map[ids.Volume]uint64{{2}: 7}}
 	put := PutRemoval{Removal{Node: n[1].ID, By: n[2].ID, Consent: consent}}
 
 	m.do(FinishUpgrade{To: RemovalConsentSince - 1})

@@ -30,7 +30,7 @@ type proofRequest struct {
 // fileCheck is the result of comparing a share's tree with a replica.
 type fileCheck struct {
 	proof     filetree.Proof
-	uncertain int  // the number of files that a force to this replica leaves uncertain
+	uncertain int // the number of files that a force to this replica leaves uncertain
 
 	newer     *newerTree // the pool's tree, if it replaces that of the catalog; proof is then about it
 	newerLost error      // why the share cannot go on with the pool's newer tree

@@ -25,6 +25,7 @@ func (a FloorWait) Advice() string { return clauses(a.steps()) }
 func (FloorWait) steps() []Step {
 	return []Step{
 		advise("Install this release on all nodes, and start them"),
+		step("If the other nodes still serve, finish their last upgrade there instead, which stops no guest"),
 		step("If one is dead, " + seeManual("If a node is dead", "UPGRADE")),
 	}
 }

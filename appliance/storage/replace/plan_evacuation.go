@@ -22,8 +22,9 @@ type evacuation struct {
 	fewer []catalog.Volume // volumes whose replicas leave before the controller makes them in another pool of the node
 	waits []string         // the names of nodes that are offline, and might have space
 	trash trashPlan
-	// givenUp has the volumes for which no other node has space, if the call lets their replicas be dropped.
-	givenUp []ids.Volume
+	// givenUp has the volumes for which no other node has space, if the call lets their replicas be dropped. Each
+	// has the number of its other sound copies.
+	givenUp map[ids.Volume]int
 	// obstacles says which replicas cannot be dropped at this moment. The next call tries it again.
 	obstacles []string
 }
@@ -69,11 +70,15 @@ func (e *evacuation) decide(st *catalog.State, g decommission, v catalog.Volume)
 	good, sound := g.countOtherReplicas(v)
 	takers := g.candidateNodes(st, v)
 	if g.dropNow && len(takers.Eligible) == 0 {
-		e.givenUp = append(e.givenUp, v.ID)
+		if e.givenUp == nil {
+			e.givenUp = map[ids.Volume]int{}
+		}
+
+		e.givenUp[v.ID] = sound
 	}
 
 	// Nobody watches the leader's steps, so they wait for a node that may only be restarting.
-	g.dropNow = g.dropNow || (g.hasConsentToDrop(v.ID) && len(takers.Unavailable) == 0)
+	g.dropNow = g.dropNow || (g.hasConsentToDrop(v.ID, sound) && len(takers.Unavailable) == 0)
 
 	switch {
 	case g.withinNode && good == 0:

@@ -1,16 +1,21 @@
 package replace
 
 import (
-	"slices"
-
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // This file carries the consent of a call to the leader's later steps (DESIGN.md, "Consent").
 
-func (g decommission) hasConsentToDrop(v ids.Volume) bool {
-	return g.consent != nil && slices.Contains(g.consent.Drops, v)
+// hasConsentToDrop reports whether an admin has given up the replica of a volume that has so many other sound copies.
+func (g decommission) hasConsentToDrop(v ids.Volume, sound int) bool {
+	if g.consent == nil {
+		return false
+	}
+
+	soundAtCall, isListed := g.consent.Drops[v]
+
+	return isListed && sound >= soundAtCall
 }
 
 // mayPurge reports whether an admin has given up a deleted volume. A stored consent does not hold while the node is

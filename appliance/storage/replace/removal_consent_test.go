@@ -91,8 +91,18 @@ func TestStoredConsentPurgesOnlyTheDeletionThatItNames(t *testing.T) {
 	}
 }
 
+func TestStoredConsentLeavesAsManyCopiesAsTheCallWould(t *testing.T) {
+	step := decommission{consent: &catalog.RemovalConsent{Drops: map[ids.Volume]int{{1}: 2}}}
+
+	for sound, want := range map[int]bool{1: false, 2: true, 3: true} {
+		if got := step.hasConsentToDrop(ids.Volume{1}, sound); got != want {
+			t.Errorf("with %d other copies: expected that the replica may be dropped: %t, got %t", sound, want, got)
+		}
+	}
+}
+
 func TestConsentIsNotStoredBeforeTheUpgradeIsFinished(t *testing.T) {
-	consent := &catalog.RemovalConsent{Drops: []ids.Volume{{1}}}
+	consent := &catalog.RemovalConsent{Drops: map[ids.Volume]int{{1}: 1}}
 	st := &catalog.State{Upgraded: catalog.RemovalConsentSince - 1}
 
 	if got := withConsent(st, catalog.Removal{}, consent); got.Consent != nil {

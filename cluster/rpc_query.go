@@ -35,7 +35,7 @@ func (c *Cluster) call(ctx context.Context, to callee, method string, in, out an
 	}
 
 	send := c.query
-	if long, tells := in.(LongQuery); tells && long.OnlyReads() {
+	if long, isLong := in.(LongQuery); isLong && long.OnlyReads() {
 		send = c.queryOnce
 	} else if c.cfg.IsQuery == nil || !c.cfg.IsQuery(method) {
 		conn, err := to.dial(ctx, to.node)

@@ -121,7 +121,8 @@ const state = `
 	Pool: Draining ID Path
 	PoolMove: Cancelled Failed From Since To Volume Why
 	Receiver: Added Later Missed Reached Report Delivered Until Trial
-	Removal: By Closing NewPath NewPool Node Path Pool Replace
+	Removal: By Closing Consent NewPath NewPool Node Path Pool Replace
+	RemovalConsent: Drops Purges
 	Repository: Added AsOf Changed Check Deletions Ended Failures ID Last LastRun CorruptMarks ReadOnly
 		RepositorySettings Runs Upkeep Usage Wanted Writer
 	RepositorySettings: Confirmed

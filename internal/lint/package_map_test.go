@@ -26,7 +26,7 @@ func TestMap(t *testing.T) {
 		}
 		return below
 	}
-	for _, folder := range check(root, 23) {
+	for _, folder := range check(root, 24) {
 		check(filepath.Join(root, folder), 13)
 	}
 	check("../../internal", 56)

@@ -27,7 +27,8 @@ func TestPublishedStateSortsOnceAndPassesItsOrderToNoCopy(t *testing.T) {
 	s.setVolume(Volume{ID: ids.Volume{2}, Name: "a"})
 	s.Publish()
 
-	if &s.volumeKeys()[0] != &s.volumeKeys()[0] {
+	first, second := s.volumeKeys(), s.volumeKeys()
+	if &first[0] != &second[0] {
 		t.Error("expected a published state to sort its volumes once, but it has sorted them twice")
 	}
 

@@ -43,7 +43,7 @@ var wallClockReaders = map[string]string{
 	"it only decides what people are shown": `
 		backup.summarizeRepository standby.preparePromotion nodes.KeysWaitFor pools.updateRepairs storage.spaceOf
 		admin.MuteWarning admin.Facts admin.showVolume admin.acknowledgeRepairs nodes.joinTasks
-		admin.warnings admin.acknowledgeReductions requests.proposeAnnounced`,
+		admin.warnings admin.acknowledgeReductions`,
 	"it makes a change of keys wait for a machine that joins, and an admin can end that machine's token": `
 		cluster.distributeKeys`,
 }
